@@ -1,4 +1,4 @@
-"""Runs one node by hand, on any machine with Python 3.11: no runner, no namespaces.
+"""Runs one node manually, on any machine with Python 3.11, without a runner or namespaces.
 
 python -m agents --node 0 --peers 127.0.0.1,127.0.0.2 --protocol push --multicast 64
 python -m agents --node 1 --peers 127.0.0.1,127.0.0.2 --protocol push
@@ -125,8 +125,8 @@ def run_node(given: argparse.Namespace) -> None:
         runner.view = subnets.make_guarded_view(hosts, given.node, plugin.name, options)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     runner.trace = Trace(given.trace)
-    runner.kept = StableStorage(given.kept)
-    lives = count_start(runner.kept, given, f"{plugin.name} with {len(hosts)} nodes")
+    runner.storage = StableStorage(given.kept)
+    lives = count_start(runner.storage, given, f"{plugin.name} with {len(hosts)} nodes")
     speaks = given.multicast is not None or given.payloads
     runner.start(
         RunSpec(
@@ -144,7 +144,7 @@ def run_node(given: argparse.Namespace) -> None:
             payloads=given.payloads,
             # A restarted node leaves out multicasts that are due at the moment of its start.
             warm_up_s=given.round if lives else 0.0,
-            again=lives,
+            restarts=lives,
             checked=False,
         )
     )
@@ -156,7 +156,7 @@ def count_start(kept: StableStorage, given: argparse.Namespace, group: str) -> i
 
     Raises `OptionError` if another group stored them, because its values mean something else.
     """
-    lives, _, before = kept.of(given.run).get(LIFE, b"0").decode().partition(" ")
+    lives, _, before = kept.get_values(given.run).get(LIFE, b"0").decode().partition(" ")
     if kept.torn_bytes:
         print(f"agents: {given.kept}: discarded an incomplete last value", file=sys.stderr)
     if before not in ("", group):

@@ -1,4 +1,4 @@
-"""An overlay that the user gives: two node numbers a line, as NetworkX and igraph write them."""
+"""Parses a user's overlay network, given as two node numbers per line as in NetworkX and igraph."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Payloads that are larger than a datagram, for protocols that know nothing of them.
+"""Computes the size of messages whose payload is larger than a datagram, which drivers fragment.
 
 A protocol gets `STAND_IN` in place of a large payload. The driver gives every message with the
 stand-in its true size, and cuts it into packets. A body has room for one stand-in, so each large

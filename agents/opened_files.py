@@ -240,7 +240,7 @@ def _record_access(reader: str, kind: str, typed: str, pattern: str = "") -> Non
     if real_path.startswith(_NOT_DATA) or any(part in path for part in _INSTALLED):
         return
     if real_path.startswith(_OURS) and os.path.isabs(typed) and not reader.startswith(_OURS):
-        return  # a shipped file; but users may also keep their own files in a clone
+        return  # a built-in file; but users may also keep their own files in a clone
     if is_read and path.endswith(".py"):
         _watched.add(real_path)
     line = json.dumps([reader, access, os.stat(path).st_mtime_ns if is_read else 0])

@@ -1,4 +1,4 @@
-"""The payloads that a node has received, by which every driver checks the node's deliveries.
+"""Records the payloads that a node has received, so that drivers can check its deliveries.
 
 `Deliver` names a multicast and has no bytes. So the drivers look for the source's bytes in the
 bodies that a node receives, and in the values that it gets back after a restart. Each delivery of
@@ -6,7 +6,7 @@ another node's multicast needs a copy of its own, and a repeated message is no f
 holds for any layout of a body, also for one with several multicasts.
 
 The bytes of a protocol that `ENCODES` its payloads cannot be found. Nor can the bytes of a protocol
-that `AGREES`, which may send a database in place of the writes; its checksums judge its data. Such
+that `AGREES`, which may send a database in place of the writes; its checksums verify its data. Such
 a node must have received a message with `DATA`, or a stored value, before it delivers.
 
 Left out: bytes that a protocol adds to a payload, which look like a header; and which copy belongs

@@ -1,4 +1,4 @@
-"""The subnets of an agent that is started by hand.
+"""Assigns nodes to subnets for an agent that is started manually.
 
 A list of peers does not say where subnets end. If all peers are on the agent's own link, they are
 one subnet. Otherwise a protocol is refused when it first asks for subnets, because topology-aware

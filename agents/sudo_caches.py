@@ -1,7 +1,7 @@
-"""Keeps a process under sudo from leaving caches of root in the folders of the user.
+"""Keeps a process under sudo from leaving root-owned caches in the user's folders.
 
-The user could neither update nor remove them. Importing this module takes the measures, so they
-hold for every command and script. A topology script imports it with any Python from 3.8 on.
+The user could neither update nor remove them. This module takes effect when it is imported, so it
+covers every command and script. A topology script imports it with any Python from 3.8 on.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The notes in which a simulated run over TCP records the packets of each host's link.
+"""The names of the trace notes that count the packets on each host's link in a simulation over TCP.
 
 Sends and receipts in a trace are messages, so they tell nothing of ACKs and retransmissions.
 """

@@ -1,4 +1,4 @@
-"""Messages on the wire: a fixed envelope in front of a protocol's body.
+"""Encodes and decodes datagrams: a fixed header (the *envelope*), followed by a protocol's body.
 
 Byte 0 is the message type, because routers count by the first byte of a UDP payload. All fields are
 big-endian. The CRC32 covers the whole datagram except its own field. Decoding never raises: it

@@ -43,7 +43,7 @@ from topologies import two_subnets
 PAYLOAD_BYTES = 64
 DATAGRAM_BYTES = 106  # what one payload makes: envelope 40, age 2
 LEAD_S = 0.1
-LEAD_A_NODE_S = 0.0002
+LEAD_PER_NODE_S = 0.0002
 """Time for a bare process to read when it starts."""
 DRAIN_S = 0.2
 
@@ -99,7 +99,7 @@ def bare(agents: int, round_s: float, fan_out: int, seconds: float) -> dict[str,
         with subprocess.Popen(command, **given) as process:
             process.stdout.read(agents)
             crowd = children(process.pid)
-            at_s = time.monotonic() + LEAD_S + agents * LEAD_A_NODE_S
+            at_s = time.monotonic() + LEAD_S + agents * LEAD_PER_NODE_S
             process.stdin.write(START.pack(at_s) * agents)
             process.stdin.flush()
             cost = cost_of(crowd, at_s, seconds, sleep_until)

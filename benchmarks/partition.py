@@ -29,7 +29,7 @@ import numpy as np
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from agents.address_table import PORT
-from agents.runtime.udp_driver import ANCILLARY_BYTES, SO_TIMESTAMPNS, STAMP
+from agents.runtime.udp_driver import ANCILLARY_BYTES, SO_TIMESTAMPNS, TIMESTAMP
 from testbed.emulator import lab
 from testbed.emulator.hosts.fault_rules import TABLE, FaultRules
 from testbed.emulator.kernel.namespaces import in_netns
@@ -206,7 +206,7 @@ def _stamps(udp: socket.socket) -> list[int]:
             _, ancillary, _, _ = udp.recvmsg(16, ANCILLARY_BYTES, socket.MSG_DONTWAIT)
         except BlockingIOError:
             return found
-        seconds, nanoseconds = STAMP.unpack(ancillary[0][2])
+        seconds, nanoseconds = TIMESTAMP.unpack(ancillary[0][2])
         found.append(seconds * 1_000_000_000 + nanoseconds)
 
 

@@ -91,7 +91,7 @@ class World:
     def __init__(self, path: Path, protocol: type[Scripted] = Scripted, **fields: Any) -> None:
         self.path = path
         self.trace = Trace(path)
-        self.wakes: list[tuple[int, int, ProtocolRun, str | int]] = []
+        self.timer_heap: list[tuple[int, int, ProtocolRun, str | int]] = []
         self.sent: list[tuple[int, bytes]] = []
         self.reports: list[dict[str, Any]] = []
         self.errno = 0
@@ -115,7 +115,7 @@ class World:
             self.sent.append((node, datagram))
         return self.errno
 
-    def cast(self, group: int, datagram: bytes, ttl: int | None) -> int:
+    def send_to_group(self, group: int, datagram: bytes, ttl: int | None) -> int:
         self.casts.append((group, ttl))
         return self.errno
 
@@ -128,8 +128,8 @@ class World:
     def settled(self, run: int) -> set[MessageId]:
         return self.before
 
-    def wake(self, due_ns: int, serial: int, run: ProtocolRun, name: str | int) -> None:
-        heappush(self.wakes, (due_ns, serial, run, name))
+    def schedule_timer(self, due_ns: int, serial: int, run: ProtocolRun, name: str | int) -> None:
+        heappush(self.timer_heap, (due_ns, serial, run, name))
 
     def report(self, message: dict[str, Any]) -> None:
         self.reports.append(message)
@@ -139,12 +139,12 @@ class World:
             self.opened = True
             self.run.open(AT - SECOND + self.late_ns)
         end = AT + round(seconds * SECOND)
-        while self.wakes and self.wakes[0][0] <= end:
-            due, serial, run, name = heappop(self.wakes)
+        while self.timer_heap and self.timer_heap[0][0] <= end:
+            due, serial, run, name = heappop(self.timer_heap)
             run.fire(serial, name, due, max(due, AT) + self.late_ns)
 
     def hear(self, message: Message, sender: int = 1, seconds: float = 0.0) -> None:
-        self.run.take(Packet(7, sender, 0, message), 44, 5, AT + round(seconds * SECOND))
+        self.run.handle_packet(Packet(7, sender, 0, message), 44, 5, AT + round(seconds * SECOND))
 
     def events(self, kind: Event) -> list[Record]:
         return [record for record in read(self.path) if record.event == kind]

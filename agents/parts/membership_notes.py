@@ -1,6 +1,7 @@
-"""Notes in which a node says who is in the group. The value is the number of the other node.
+"""The trace notes with which a node reports that members have joined, left or failed. The value is
+the number of the other node.
 
-Membership protocols and programs use the same names, so that one measure serves all of them.
+Membership protocols and programs use the same names, so that one metric serves all of them.
 """
 
 from __future__ import annotations

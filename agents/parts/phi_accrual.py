@@ -1,4 +1,4 @@
-"""A failure detector: how unlikely is this silence, given the gaps between earlier signs of life?
+"""A failure detector that rates how unlikely a silence is, given the gaps between past heartbeats.
 
 Model: the phi accrual detector of Hayashibara et al. (SRDS 2004) with an exponential distribution,
 as in Apache Cassandra's `FailureDetector`. phi = t / mean / ln 10 is the negative decimal logarithm

@@ -1,4 +1,4 @@
-"""Adds news to messages that are sent anyway, each piece of news a limited number of times.
+"""Piggybacks updates on messages that are sent anyway, each update a limited number of times.
 
 News replaces older news on the same subject. A message takes the news first that was sent least
 often [Das, Gupta & Motivala, SWIM, DSN 2002, 4.1].

@@ -1,4 +1,4 @@
-"""The contents of the messages of `swim`: opinions about members, and multicasts.
+"""Encodes the contents of `swim`'s messages: membership updates and multicasts.
 
 The body begins with the number of the member that the message is about. Each piece of news has a
 head of 9 bytes: its kind, a node, a number (all big-endian). The number is an incarnation or the

@@ -1,4 +1,4 @@
-"""Acknowledgements in a tree: which nodes have a multicast, get it again, or are given up.
+"""Tracks acknowledgements in a tree, retransmits multicasts, and gives up on silent nodes.
 
 With gathered acknowledgements, a node with children tells its parent at once that it has a
 multicast (a receipt). It acknowledges the multicast once its whole subtree has it. A leaf

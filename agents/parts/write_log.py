@@ -1,4 +1,5 @@
-"""A ledger: the writes to a database in one order. A new write may undo others and redo them.
+"""An ordered log (a *ledger*) of the writes to a replicated database. A new write may undo others
+and redo them.
 
 Committed writes come first, in the order of their commit numbers, and never move. Tentative writes
 follow in the order of their times. If a new write belongs before others, the ledger undoes those,

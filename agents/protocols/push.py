@@ -57,10 +57,10 @@ class Push(Protocol):
         return bool(self.rumours.hot)
 
     def multicast(self, payload: bytes, now: float) -> Actions:
-        # `kept` is a `Store` action: it saves the count of multicasts, so that no id is reused
-        # after a crash.
-        id, kept = self.new_id()
-        return [*self.rumours.begin(id, payload), kept]
+        # `store_action` is a `Store` action: it saves the count of multicasts, so that no id is
+        # reused after a crash.
+        id, store_action = self.new_id()
+        return [*self.rumours.begin(id, payload), store_action]
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
         return self.rumours.begin(id, payload)

@@ -1,4 +1,4 @@
-"""The drivers: they give protocols a socket, a clock and a disk.
+"""The drivers, which give protocols a socket, a clock and a disk.
 
 `protocol_run` executes one run on one node, in both emulation and simulation. `udp_driver` connects
 it to a real socket. `shared_process` runs the drivers of many hosts in one process, and

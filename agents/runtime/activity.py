@@ -1,11 +1,11 @@
-"""The reports from which the runner learns that the protocol of a run has stopped at all nodes."""
+"""Tracks which nodes of a run are still sending, so that the runner knows when all have stopped."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from typing import Any
 
-SPACING_NS = 10_000_000
+MIN_REPORT_INTERVAL_NS = 10_000_000
 """The minimum interval between two reports of a node that is not busy."""
 
 
@@ -24,7 +24,9 @@ class ActivityReporter:
         """Sends a report if the node became busy or quiet, or has handled a new message while
         quiet. `message_ns` is the time of the last message that it sent or received."""
         last_ns = self._last_ns = max(self._last_ns, message_ns)
-        if busy != self._busy or (not busy and last_ns > self._reported_ns + SPACING_NS):
+        if busy != self._busy or (
+            not busy and last_ns > self._reported_ns + MIN_REPORT_INTERVAL_NS
+        ):
             self._busy, self._reported_ns = busy, last_ns
             kind = "busy" if busy else "quiet"
             self._report({"is": kind, "node": self._node, "run": self._run, "at_ns": last_ns})
@@ -37,7 +39,7 @@ class Activity:
         self.busy: set[int] = set()
         self.last_message_ns = self.reported_ns = 0
 
-    def take(self, report: Mapping[str, Any], now_ns: int) -> None:
+    def update(self, report: Mapping[str, Any], now_ns: int) -> None:
         """Updates the record from a node's report, which arrived at `now_ns`."""
         if report["is"] == "busy":
             self.busy.add(report["node"])

@@ -1,4 +1,4 @@
-"""The limits at which drivers with a virtual clock give up on a protocol that sends without end."""
+"""The limits at which a driver in virtual time aborts a protocol that never stops sending."""
 
 from __future__ import annotations
 
@@ -6,30 +6,37 @@ from math import inf
 
 from agents.api import Protocol
 
-EVENTS_A_NODE = 1000
-"""The most events at one instant for each node (and for 1,000 nodes more). After more, time would
-never pass: a timer sets itself again in the past, or two nodes answer each other without delay."""
+EVENTS_PER_NODE = 1000
+"""The number of events per node that may happen at one instant. A run that exceeds the limit would
+never advance its time: a timer keeps rescheduling itself in the past, or two nodes reply to each
+other without delay."""
 
-ANY_GROUP_EVENTS = 100_000
-"""The events at one instant that even the smallest group may have on hosts: some seconds."""
+MIN_EVENT_LIMIT = 100_000
+"""The smallest limit on the events at one instant in emulation. They take a few seconds."""
 
-_STORM = 10_000
-"""If a protocol without rounds and timers has so many packets under way, and ten times as many as
-at the last delivery, they multiply without end, as in a flood that forwards duplicates."""
+_STORM_PACKETS = 10_000
+"""A protocol without rounds and timers counts as a broadcast storm if it has this many packets in
+flight, and ten times as many as at the last delivery. An example is a flood that forwards
+duplicates."""
 
 
 def max_events(nodes: int) -> int:
-    """Returns the most events of one run at one instant."""
-    return EVENTS_A_NODE * (nodes + 1000)
+    """Returns the maximum number of events at one instant of a simulated run. The 1,000 added nodes
+    give small groups a margin."""
+    return EVENTS_PER_NODE * (nodes + 1000)
 
 
 def max_emulated_events(nodes: int, runs: int = 1) -> int:
-    """Returns the lower limit for hosts, where an event takes ten times as long. It still lets
-    every node send to all others several times."""
-    return max(ANY_GROUP_EVENTS, runs * min(10 * nodes**2, max_events(nodes)))
+    """Returns the maximum number of events at one instant in emulation. It is lower than in
+    simulation, because an event takes ten times as long. It still lets every node send to all
+    others several times."""
+    return max(MIN_EVENT_LIMIT, runs * min(10 * nodes**2, max_events(nodes)))
 
 
 def max_in_flight(protocol: type[Protocol], at_last_delivery: int) -> float:
-    """Returns the most packets under way for which a complete run still waits."""
-    only_reacts = protocol.on_round is Protocol.on_round and protocol.on_timer is Protocol.on_timer
-    return max(_STORM, 10 * at_last_delivery) if only_reacts else inf
+    """Returns the number of packets in flight above which a run stops waiting for the protocol to
+    fall silent. `at_last_delivery` is their number when the last node got the multicast."""
+    is_purely_reactive = (
+        protocol.on_round is Protocol.on_round and protocol.on_timer is Protocol.on_timer
+    )
+    return max(_STORM_PACKETS, 10 * at_last_delivery) if is_purely_reactive else inf

@@ -1,6 +1,6 @@
 """Describes an exception: its first line, and the line of the protocol's file that caused it.
 
-If the driver refuses an action, the error names the action, and no line is needed.
+If the driver rejects an action, the error names the action, and no line is needed.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ def describe_error_in(error: BaseException, file: str | None) -> str:
     # The text of an error may be empty.
     text = f"{type(error).__name__}: {error}".splitlines()[0].removesuffix(": ")
     line = 0
-    trace = error.__traceback__
-    while trace is not None:
-        if trace.tb_frame.f_code.co_filename == file:
-            line = trace.tb_lineno
-        trace = trace.tb_next
+    traceback = error.__traceback__
+    while traceback is not None:
+        if traceback.tb_frame.f_code.co_filename == file:
+            line = traceback.tb_lineno
+        traceback = traceback.tb_next
     return f"{text} ({file.rpartition('/')[2]}, line {line})" if file and line else text

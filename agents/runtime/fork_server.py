@@ -1,11 +1,11 @@
-"""A server that gives each node a process of its own, which it forks from itself.
+"""A server that forks one process for each node.
 
     python -m agents.runtime.fork_server --hosts FILE --trace DIR --number 0 [NAME...]
     0<>SOCKET
 
-The runner speaks to it as to `agents.runtime.shared_process`. It passes commands on
-to its nodes, and their reports to the runner. The nodes share the memory of the protocols and
-modules that it has loaded. When it ends, they end with it.
+It accepts the same commands as `agents.runtime.shared_process`. It forwards them to its nodes, and
+forwards their reports to the runner. The nodes share the memory of the protocols and modules that
+it has loaded. When it ends, they end with it.
 """
 
 from __future__ import annotations
@@ -28,18 +28,18 @@ from agents.runtime.udp_driver import COMMAND_BYTES, UdpDriver
 from agents.trace import Trace
 
 
-class Child:
+class NodeProcess:
     """The process of one node, as the server sees it."""
 
-    def __init__(self, crew: ForkServer, node: int, pid: int, channel: socket.socket) -> None:
-        self.crew = crew
+    def __init__(self, server: ForkServer, node: int, pid: int, channel: socket.socket) -> None:
+        self.server = server
         self.node = node
         self.pid = pid
         self.channel = channel
         self.unsent: deque[bytes] = deque()
-        """Commands that found the channel full."""
+        """The commands that wait for space in the socket to the node."""
 
-    def order(self, command: bytes) -> None:
+    def send_command(self, command: bytes) -> None:
         """Sends a command to the node's process; later if its channel is full."""
         self.unsent.append(command)
         self._flush_commands()
@@ -54,9 +54,9 @@ class Child:
         except ConnectionError:  # it ended before it read everything
             data = b""
         if data:
-            self.crew.report({**json.loads(data), "pid": self.pid})
+            self.server.report({**json.loads(data), "pid": self.pid})
         else:
-            self.crew.bury(self)
+            self.server.reap(self)
 
     def _flush_commands(self) -> None:
         try:
@@ -67,34 +67,34 @@ class Child:
             pass
         except ConnectionError:  # the next read shows that it has ended
             self.unsent.clear()
-        self.crew.epoll.modify(self.channel, EPOLLIN | (EPOLLOUT if self.unsent else 0))
+        self.server.epoll.modify(self.channel, EPOLLIN | (EPOLLOUT if self.unsent else 0))
 
 
 class ForkServer(SharedProcess):
-    """The process that forks itself."""
+    """The parent of all nodes' processes."""
 
-    def __init__(self, *given: Any) -> None:
-        super().__init__(*given)
-        self.children: dict[int, Child] = {}
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self.children: dict[int, NodeProcess] = {}
 
-    def lives(self, node: int) -> bool:
+    def is_alive(self, node: int) -> bool:
         return node in self.children
 
-    def join(self, node: int, udp: socket.socket) -> None:
-        ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        ours.setblocking(False)
-        theirs.setblocking(False)
+    def add_node(self, node: int, udp: socket.socket) -> None:
+        server_end, child_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        server_end.setblocking(False)
+        child_end.setblocking(False)
         parent = os.getpid()
         pid = os.fork()
         if pid == 0:
-            self._run_forked_node(UdpDriver(node, self.hosts, udp, theirs), parent)
-        theirs.close()
+            self._run_forked_node(UdpDriver(node, self.hosts, udp, child_end), parent)
+        child_end.close()
         udp.close()
-        child = self.children[node] = Child(self, node, pid, ours)
-        self.readers[ours.fileno()] = child
-        self.epoll.register(ours, EPOLLIN)
+        child = self.children[node] = NodeProcess(self, node, pid, server_end)
+        self.readers[server_end.fileno()] = child
+        self.epoll.register(server_end, EPOLLIN)
 
-    def bury(self, child: Child) -> None:
+    def reap(self, child: NodeProcess) -> None:
         """Reaps the ended process of a node, and reports its exit status to the runner."""
         del self.readers[child.channel.fileno()], self.children[child.node]
         child.channel.close()
@@ -117,9 +117,9 @@ class ForkServer(SharedProcess):
         for node in sorted(self.children) if nodes is None else nodes:
             if child := self.children.get(node):
                 if command["do"] == "signal":
-                    os.kill(child.pid, command["number"])  # not reaped, so the number is still its
+                    os.kill(child.pid, command["number"])  # not reaped yet, so the PID is valid
                 else:
-                    child.order(data)
+                    child.send_command(data)
 
     def _run_forked_node(self, driver: UdpDriver, parent: int) -> NoReturn:
         """Runs a node's event loop in the forked process, and then exits that process."""
@@ -131,8 +131,8 @@ class ForkServer(SharedProcess):
             self.channel.close()
             gc.enable()
             make_watchdog().start()
-            self.stage.play(rounds=3)
-            driver.kept = StableStorage(f"{self.folder}/{driver.node}.kept")
+            self.warm_up.run_protocols(rounds=3)
+            driver.storage = StableStorage(f"{self.folder}/{driver.node}.kept")
             driver.loop(Trace(f"{self.folder}/{driver.node}.trace"))
             status = 0
         except BaseException as error:

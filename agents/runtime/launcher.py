@@ -3,7 +3,8 @@
     python -I -S -B agents/runtime/launcher.py FOLDER MODULE [ARGUMENT...]
 
 Without site-packages and the user's settings, a process needs 10 MB and starts in 50 ms. But the
-project is not on its path, so FOLDER names the place of the module's top-level package.
+project is not on its path, so FOLDER names the directory that contains the module's top-level
+package.
 """
 
 import os
@@ -21,10 +22,10 @@ def command(module: str) -> list[str]:
 def _main() -> None:
     folder, module = sys.argv.pop(1), sys.argv.pop(1)
     sys.path.insert(0, folder)
-    __import__(module.partition(".")[0])  # in a wheel, `testbed` knows where the others are
+    __import__(module.partition(".")[0])  # in a wheel, this makes `agents` importable
     from agents.user_code import run_as_module
 
-    # Not by `runpy`, which would load the packages around the module, too.
+    # `runpy` is avoided, because it would also import the module's parent packages.
     file = sys.argv[0] = os.path.join(folder, *module.split(".")) + ".py"
     with open(file, "rb") as stream:
         source = stream.read()

@@ -1,9 +1,9 @@
-"""The events of many nodes in one file, written through shared memory.
+"""Writes the events of many nodes to one memory-mapped trace file.
 
-A record is one of `agents.trace`, followed by the number of its node: 52 bytes, little-endian;
-`numpy.fromfile(path, dtype=numpy.dtype(DTYPE))` reads a file. The file is a memory map. So a record
-costs no system call, and the kernel keeps all records if the process gets a SIGKILL. After the last
-record the file is filled with zeros, which stand for no event.
+Each record has the format of `agents.trace`, followed by the number of its node: 52 bytes,
+little-endian; `numpy.fromfile(path, dtype=numpy.dtype(DTYPE))` reads a file. The file is a memory
+map. So a record costs no system call, and the kernel keeps all records if the process gets a
+SIGKILL. After the last record the file is filled with zeros, which stand for no event.
 """
 
 from __future__ import annotations
@@ -21,8 +21,9 @@ DTYPE = [*trace.DTYPE, ("node", "<u4")]
 SUFFIX = ".journal"
 
 CHUNK_BYTES = RECORD.size * mmap.PAGESIZE * 20
-"""Bytes by which the file grows, about 4 MB: whole pages and whole records. Only the last part is
-mapped. It holds 80,000 records, which a process writes in a few seconds."""
+"""The size by which the file grows, about 4 MB. It is a multiple of the page size and of the record
+size. Only the last chunk is mapped. It holds 80,000 records, which a process writes in a few
+seconds."""
 
 POPULATE = getattr(mmap, "MAP_POPULATE", 0)
 """The flag that makes Linux map all pages at once. A page fault at each first write would take
@@ -35,20 +36,20 @@ class SharedTrace:
     def __init__(self, path: Path | str) -> None:
         self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o644)
         self._size = 0
-        self.at = 0
+        self.offset = 0
         """The offset of the next record in the memory map."""
         self.map = self._map_next_chunk()
 
-    def turn(self) -> None:
-        """Maps the next part of the file when the present one is full."""
+    def advance_chunk(self) -> None:
+        """Maps the next chunk of the file. Call it when the current one is full."""
         self.map.close()
         self.map = self._map_next_chunk()
-        self.at = 0
+        self.offset = 0
 
     def close(self) -> None:
-        """Cuts off the unused rest of the file."""
+        """Truncates the file after its last record, and closes it."""
         self.map.close()
-        os.ftruncate(self._fd, self._size - CHUNK_BYTES + self.at)
+        os.ftruncate(self._fd, self._size - CHUNK_BYTES + self.offset)
         os.close(self._fd)
 
     def _map_next_chunk(self) -> mmap.mmap:
@@ -62,8 +63,8 @@ class SharedTrace:
 class NodeTrace(trace.Trace):
     """The trace of one node in the shared trace of its process."""
 
-    def __init__(self, journal: SharedTrace, node: int) -> None:
-        self._shared_trace = journal
+    def __init__(self, shared_trace: SharedTrace, node: int) -> None:
+        self._shared_trace = shared_trace
         self._node = node
 
     def put(
@@ -82,22 +83,22 @@ class NodeTrace(trace.Trace):
         type: int,
         reason: int,
     ) -> None:
-        journal = self._shared_trace
-        at = journal.at
-        if at == CHUNK_BYTES:
-            journal.turn()
-            at = 0
+        shared_trace = self._shared_trace
+        offset = shared_trace.offset
+        if offset == CHUNK_BYTES:
+            shared_trace.advance_chunk()
+            offset = 0
         # All arguments are written out. This is called for each datagram, and packing and unpacking
         # a tuple of arguments would double its time.
         PACK_INTO(
-            journal.map, at, time_ns, value, run, sequence, peer, origin, parent, round, hop, bytes,
-            event, type, reason, 0, self._node,
+            shared_trace.map, offset, time_ns, value, run, sequence, peer, origin, parent,
+            round, hop, bytes, event, type, reason, 0, self._node,
         )  # fmt: skip
-        journal.at = at + RECORD_BYTES
+        shared_trace.offset = offset + RECORD_BYTES
 
     def note(self, run: int, time_ns: int, name: str, value: float) -> None:
         self.put(time_ns, value, run, 0, 0, 0, 0, 0, 0, 0, Event.note, 0, 0)
-        start = self._shared_trace.at - RECORD.size + trace.NAME_OFFSET
+        start = self._shared_trace.offset - RECORD.size + trace.NAME_OFFSET
         trace.NAME.pack_into(self._shared_trace.map, start, name.encode()[: trace.NAME.size])
 
     def close(self) -> None:

@@ -1,12 +1,13 @@
-"""The values that protocols store. They survive the death of the agent; each is one line of JSON.
+"""Stores the values of protocols in a file, one JSON line each, so that they survive a crash. They
+survive the death of the agent; each is one line of JSON.
 
     python -m agents.runtime.stable_storage FILE COPY     copies a file without its damaged lines
 
 A line has the run, the key, the value in hexadecimal and a checksum, which older files lack. If a
 process is killed while it writes, the last line may be incomplete. That value does not count as
 stored, and the actions after its `Store` were not done either, so the next start cuts the line off.
-Any other damage is an error: a node that started without one of its values would break its
-promises.
+Any other damage is an error: a node that started without one of its values could violate its
+protocol's guarantees.
 """
 
 from __future__ import annotations
@@ -26,9 +27,10 @@ class StorageError(ValueError):
 
 
 class Line(NamedTuple):
-    """One stored value; `damage` is "" if there is none."""
+    """One line of a storage file. `damage` says what is wrong with it, and is "" if it is
+    intact."""
 
-    at: int
+    offset: int
     """Where the line begins in the file, in bytes."""
     text: bytes
     run: int
@@ -43,9 +45,9 @@ class StableStorage:
     def __init__(self, path: Path | str | None = None) -> None:
         self._path = path
         self._fd = -1
-        self._found: dict[int, dict[str, bytes]] | None = None
-        """The latest values by run. They are read once for all runs: a node that starts again in
-        ten runs would otherwise be deaf for a second."""
+        self._cached_values: dict[int, dict[str, bytes]] | None = None
+        """The latest values by run. They are read once for all runs: a node that restarts during
+        ten runs would otherwise not read its socket for a second."""
         self.torn_bytes = 0
         """Length of an incomplete last line that was cut off."""
 
@@ -62,25 +64,25 @@ class StableStorage:
         if (written := os.write(self._fd, line)) < len(line):
             os.ftruncate(self._fd, os.fstat(self._fd).st_size - written)
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(self._path))
-        if self._found is not None:
-            self._found.setdefault(run, {})[key] = value
+        if self._cached_values is not None:
+            self._cached_values.setdefault(run, {})[key] = value
 
-    def of(self, run: int) -> Mapping[str, bytes]:
+    def get_values(self, run: int) -> Mapping[str, bytes]:
         """Returns the latest stored value of each key of a run, in the order in which the keys were
         first stored.
 
         Raises `StorageError` if a line is damaged.
         """
-        if self._found is None:
-            self._found = self._read_all_runs()
-        return dict(self._found.get(run, {}))
+        if self._cached_values is None:
+            self._cached_values = self._read_all_runs()
+        return dict(self._cached_values.get(run, {}))
 
     def _read_all_runs(self) -> dict[int, dict[str, bytes]]:
         stored: dict[int, dict[str, bytes]] = {}
         for line in decode_lines(self._repair_last_line()):
             if line.damage:
                 raise StorageError(
-                    f"{self._path}, byte {line.at}: {line.damage}; start with another file, or "
+                    f"{self._path}, byte {line.offset}: {line.damage}; start with another file, or "
                     "with a copy without that value: "
                     f"python -m agents.runtime.stable_storage {self._path} COPY"
                 )
@@ -107,11 +109,11 @@ class StableStorage:
 
 def decode_lines(data: bytes) -> Iterator[Line]:
     """Yields the decoded lines of a storage file, damaged ones included, but no empty ones."""
-    at = 0
+    offset = 0
     for text in data.split(b"\n"):
         if text:
-            yield _decode_line(at, text)
-        at += len(text) + 1
+            yield _decode_line(offset, text)
+        offset += len(text) + 1
 
 
 def _encode_line(run: int, key: str, value: bytes) -> bytes:
@@ -119,15 +121,15 @@ def _encode_line(run: int, key: str, value: bytes) -> bytes:
     return record[:-1] + b", %d]\n" % crc32(record)
 
 
-def _decode_line(at: int, text: bytes) -> Line:
+def _decode_line(offset: int, text: bytes) -> Line:
     try:
         run, key, value, *checksum = json.loads(text)
         record, _, _ = text.rpartition(b", ")
         if checksum and checksum != [crc32(record + b"]")]:
-            return Line(at, text, 0, "", b"", f"the checksum of {key!r} is wrong")
-        return Line(at, text, int(run), str(key), bytes.fromhex(value), "")
+            return Line(offset, text, 0, "", b"", f"the checksum of {key!r} is wrong")
+        return Line(offset, text, int(run), str(key), bytes.fromhex(value), "")
     except (ValueError, TypeError):
-        return Line(at, text, 0, "", b"", "this is not a stored value")
+        return Line(offset, text, 0, "", b"", "this is not a stored value")
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -137,15 +139,17 @@ def main(arguments: Sequence[str]) -> int:
         return 2
     source, target = arguments
     try:
-        every = list(decode_lines(Path(source).read_bytes()))
+        lines = list(decode_lines(Path(source).read_bytes()))
         with open(target, "xb") as copy:
-            copy.writelines(line.text + b"\n" for line in every if not line.damage)
+            copy.writelines(line.text + b"\n" for line in lines if not line.damage)
     except OSError as error:
         print(f"agents.runtime.stable_storage: {error.filename}: {error.strerror}", file=sys.stderr)
         return 2
-    for line in every:
+    for line in lines:
         if line.damage:
-            print(f"{source}, byte {line.at}: skipped, because {line.damage}: {line.text[:60]!r}")
+            print(
+                f"{source}, byte {line.offset}: skipped, because {line.damage}: {line.text[:60]!r}"
+            )
     return 0
 
 

@@ -1,5 +1,8 @@
-"""With `clock = "skip"`, the envelope's `sent_ns` holds a ticket, from which links draw loss and
-delay. So datagrams keep their size."""
+"""Writes a datagram's *ticket*: the random number that decides its loss and delay in virtual time.
+
+With `clock = "skip"`, the ticket replaces the field `sent_ns` of the envelope (`agents.wire`), so
+the datagram keeps its size.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +12,7 @@ from zlib import crc32
 from agents.wire import CHECKSUM, ENVELOPE_BYTES, HEADER_BYTES
 
 OFFSET = 26
+"""The position of `sent_ns` in the envelope, in bytes."""
 FIELD = Struct("<Q")
 
 

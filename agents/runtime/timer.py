@@ -1,4 +1,5 @@
-"""A timer that epoll can wait for. The timeout of epoll has only whole milliseconds in Python."""
+"""A timer that epoll can wait for. In Python, epoll's own timeout has only millisecond
+resolution."""
 
 from __future__ import annotations
 
@@ -30,6 +31,7 @@ class Timer:
                 raise OSError(ctypes.get_errno(), "timerfd_settime")
 
     def clear(self) -> None:
+        """Acknowledges that the timer has fired, so that the descriptor is no longer readable."""
         self._at_ns = 0
         try:
             os.read(self.descriptor, 8)

@@ -1,10 +1,10 @@
 """Interrupts a protocol call that hangs, so that the other nodes and runs of the process go on.
 
-A timer signal samples the call stack twice a second. If it finds the same call `LOOKS` times, it
-raises `Hung` there, and the driver treats that like any other exception of the protocol. The
-driver's own code is never interrupted, because a send that stopped halfway could not be accounted
-for. A single long step of Python's interpreter, such as one huge multiplication, cannot be
-interrupted.
+A timer signal samples the call stack twice a second. If it finds the same call `MAX_SAMPLES` more
+times, it raises `Hung` there, and the driver treats that like any other exception of the protocol.
+The driver's own code is never interrupted, because a send that stopped halfway could not be
+accounted for. A single long step of Python's interpreter, such as one huge multiplication, cannot
+be interrupted.
 """
 
 from __future__ import annotations
@@ -12,9 +12,9 @@ from __future__ import annotations
 import signal
 from types import FrameType
 
-LOOK_S = 0.5
+SAMPLE_INTERVAL_S = 0.5
 """The interval between two samples of the call stack."""
-LOOKS = 4
+MAX_SAMPLES = 4
 """The number of further samples in the same call after which it counts as hung. The timer uses real
 time, so it also ends a call that sleeps. A pause of the machine, however long, counts as one
 sample."""
@@ -42,7 +42,7 @@ class Watchdog:
     def start(self) -> None:
         """Starts the timer. A forked process must start its own."""
         signal.signal(signal.SIGALRM, self._sample_stack)
-        signal.setitimer(signal.ITIMER_REAL, LOOK_S, LOOK_S)
+        signal.setitimer(signal.ITIMER_REAL, SAMPLE_INTERVAL_S, SAMPLE_INTERVAL_S)
 
     def _sample_stack(self, _: int, frame: FrameType | None) -> None:
         inner = None
@@ -52,12 +52,11 @@ class Watchdog:
             self._last_call_frame, self._samples_in_call = frame, 0
             return
         self._samples_in_call += 1
-        if self._samples_in_call < LOOKS:
+        if self._samples_in_call < MAX_SAMPLES:
             return
         if inner is not None and inner.f_code in self._driver_code:
-            signal.setitimer(signal.ITIMER_REAL, _RETRY_S, LOOK_S)
+            signal.setitimer(signal.ITIMER_REAL, _RETRY_S, SAMPLE_INTERVAL_S)
         else:
             self._last_call_frame = None
-            raise Hung(
-                f"one call took over {LOOK_S * LOOKS:.0f} s; protocol methods must return quickly"
-            )
+            limit_s = SAMPLE_INTERVAL_S * MAX_SAMPLES
+            raise Hung(f"one call took over {limit_s:.0f} s; protocol methods must return quickly")

@@ -1,4 +1,4 @@
-"""What the kernel of this machine can do, and the remedy for what it cannot do.
+"""Tests which kernel features this machine has, and names a remedy for each missing one.
 
 Each ability is tried out in a lab (`testbed.emulator.hosts.self_test`), so nothing changes on the
 machine.

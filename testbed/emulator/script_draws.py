@@ -1,4 +1,4 @@
-"""Seeds the generators of `random` and NumPy for a topology file, and notices its draws.
+"""Seeds `random` and NumPy for a topology file, and detects whether it draws random numbers.
 
 Use it only in the file's own process, so that the caller's generators keep their state.
 A seed that the file gives is kept. The system's randomness, as in `secrets`, is not seen.

@@ -1,4 +1,4 @@
-"""Executes a user's Python file as `python3 FILE` would, and words its errors in one line."""
+"""Executes a user's Python file as `python3 FILE` would, and describes its errors in one line."""
 
 import codecs
 import inspect

@@ -1,4 +1,4 @@
-"""Refuses simulations that do not fit into this machine's memory."""
+"""Rejects simulations that do not fit into this machine's memory."""
 
 import sys
 from pathlib import Path

@@ -832,11 +832,11 @@ HARMLESS: Mapping[str, Mapping[str, str]] = {
     "`0` became `1`": {"C19": "the first round replaces this initial value"}
     | dict.fromkeys(("C1", "C3", "C11"), "no claim judges the count of hops")
     | {"C8": "this initial value changes no time"},
-    "`self._drop_if_cold(id, held)` is left out": dict.fromkeys(
+    "`self._drop_if_cold(id, rumor)` is left out": dict.fromkeys(
         ("C1", "C8", "C11", "C12"), NOTHING
     ),
-    "`held.hold.begin_round()` is left out": {"C12": "its nodes gossip forever, at any age"},
-    "`held.hold.heard(age)` is left out": dict.fromkeys(
+    "`rumor.retention.begin_round()` is left out": {"C12": "its nodes gossip forever, at any age"},
+    "`rumor.retention.heard(age)` is left out": dict.fromkeys(
         ("C1", "C3", "C8", "C11"), 'only `retention = "age"` uses this code'
     ),
     "`len(payload) > MAX_PAYLOAD` became `len(payload) >= MAX_PAYLOAD`": {"C12": NOTHING},

@@ -60,7 +60,7 @@ class Twin:
 
     def __init__(self, plugin: Plugin, simulation: Simulation, me: NodeId, **fields: Any) -> None:
         self.trace = cast(Trace, self)
-        self.wakes: list[tuple[int, int, str | int]] = []
+        self.timer_heap: list[tuple[int, int, str | int]] = []
         self.seen: list[Seen] = []
         self.reports: list[str] = []
         self.now_ns = 0
@@ -86,7 +86,7 @@ class Twin:
     def send(self, node: int, datagram: bytes) -> int:
         return 0
 
-    def cast(self, group: int, datagram: bytes, ttl: int | None) -> int:
+    def send_to_group(self, group: int, datagram: bytes, ttl: int | None) -> int:
         return 0
 
     def store(self, run: int, key: str, value: bytes) -> None:
@@ -98,16 +98,16 @@ class Twin:
     def settled(self, run: int) -> set[MessageId]:
         return set()
 
-    def wake(self, due_ns: int, serial: int, run: ProtocolRun, name: str | int) -> None:
-        heappush(self.wakes, (due_ns, serial, name))
+    def schedule_timer(self, due_ns: int, serial: int, run: ProtocolRun, name: str | int) -> None:
+        heappush(self.timer_heap, (due_ns, serial, name))
 
     def report(self, message: dict[str, Any]) -> None:
         assert message["is"] in ("infected", "settled"), message
         self.reports.append(message["is"])
 
     def until(self, time_ns: int) -> None:
-        while self.wakes and self.wakes[0][0] <= time_ns:
-            due_ns, serial, name = heappop(self.wakes)
+        while self.timer_heap and self.timer_heap[0][0] <= time_ns:
+            due_ns, serial, name = heappop(self.timer_heap)
             self.now_ns = max(self.now_ns, due_ns)
             self.run.fire(serial, name, due_ns, self.now_ns)
         self.now_ns = time_ns
@@ -135,7 +135,7 @@ def agree(plugin: Plugin, simulation: Simulation, **fields: Any) -> None:
             if event in (Event.receive, Event.duplicate):
                 assert not isinstance(what, EventFields)
                 twin.until(time_ns)
-                twin.run.take(Packet(1, sender, 0, what), 0, 0, time_ns)
+                twin.run.handle_packet(Packet(1, sender, 0, what), 0, 0, time_ns)
         twin.until(END_NS)
         assert twin.seen == [seen(row) for row in mine]
 

@@ -1,4 +1,4 @@
-"""Counts the agents' datagrams at every router by the run that their envelope names.
+"""Counts the agents' datagrams at every router, separately for each run number in their header.
 
 The key of the set is (device in, device out, mark). nftables 1.0.2 takes no raw bytes of a packet
 in a key, so the mark holds the run and the message type while the packet is counted. The run

@@ -1,4 +1,4 @@
-"""Tells a router's copies of multicasts from the unicast packets in the same set of counters.
+"""Distinguishes a router's copies of multicasts from unicast packets in the same set of counters.
 
 A copy leaves through the output hook, where it has no input device. So its key has a stand-in for
 the device through which the multicast arrived.

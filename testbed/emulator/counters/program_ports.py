@@ -1,4 +1,4 @@
-"""Counts the packets of programs at routers, by their way through the router and by type.
+"""Counts the packets of external programs at routers, by input device, output device and type.
 
 The type is the number of the IP protocol plus a constant: `OWN` if one of the two ports is the
 program's, `PIECES` for the later fragments of a long datagram, which have no ports, and `REST` for
@@ -48,7 +48,7 @@ class PortCounters(Counters):
         super().__init__(net, graph, sides=sides)
 
     def read(self, router: str) -> list[Count]:
-        names = self._names[router]
+        names = self._peer_names[router]
         listed = self._list_objects(router, f"table ip {TABLE}")
         return [
             Count(router, names.get(came, came), names.get(went, went), kind, packets, size)
@@ -69,14 +69,14 @@ class PortCounters(Counters):
     def fragments(self) -> int:
         """Returns the number of IP fragments that routers have forwarded, without each datagram's
         first. The check of packet conservation cannot account for fragmented datagrams."""
-        counts = (count for router in self._names for count in self.read(router))
+        counts = (count for router in self._peer_names for count in self.read(router))
         return sum(count.packets for count in counts if count.type >= PIECES)
 
     def _format_table(self, devices: Sequence[str], size: int | None = None) -> str:
-        return table_text(size or len(devices) ** 2 * MOST_PROTOCOLS, self._own)
+        return format_table(size or len(devices) ** 2 * MOST_PROTOCOLS, self._own)
 
 
-def table_text(keys: int, ports: Sequence[int]) -> str:
+def format_table(keys: int, ports: Sequence[int]) -> str:
     """Returns the nft commands that create or reset one router's counters. `keys` is the size of
     each set, and `ports` are the program's own."""
     key = "iifname . oifname . meta l4proto"

@@ -1,7 +1,7 @@
 """Checks that each datagram of a session was received, or dropped for a known reason.
 
 Loss is *unplanned* if neither a link's loss ratio nor a fault explains it. The kernel's counts
-agree with each other only while no datagram is under way, so the network is drained before they are
+agree with each other only while no datagram is in flight, so the network is drained before they are
 read. `testbed.records.fidelity` compares the counts.
 """
 
@@ -200,7 +200,7 @@ class Accounting:
         return final_counts
 
     def read_kernel_counts(self) -> KernelCounts:
-        """Reads the present counts of the whole network."""
+        """Reads the current counts of the whole network."""
         fault_drops = self._read_fault_drops()
         loopback_counts = (
             None if self._loopback_counters is None else self._loopback_counters.read()
@@ -212,7 +212,7 @@ class Accounting:
         return counts
 
     def drain(self) -> None:
-        """Waits until no link holds a packet and the datagram counts of all hosts stand still."""
+        """Waits until no link holds a packet and the datagram counts of all hosts stop changing."""
         may_have_backlog = self._has_large_messages and not self._active_runs
         quiescence = QuiescenceWait(
             DRAIN_S + self._shaping.longest_s, self._counts_when_idle, backlog=may_have_backlog

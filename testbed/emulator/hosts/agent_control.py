@@ -16,7 +16,7 @@ from typing import Any
 from agents.runtime.activity import Activity
 from testbed.emulator.hosts import kernel_counts
 from testbed.emulator.hosts.fleet import Death, Fleet, check_trace_space, last_log_line
-from testbed.emulator.hosts.hang_detector import EXIT, PACE_S, SKIP, HangDetector
+from testbed.emulator.hosts.hang_detector import EXIT, POLL_INTERVAL_S, SKIP, HangDetector
 from testbed.emulator.hosts.program_findings import ProgramFindings
 from testbed.emulator.hosts.skip_command import Skip
 from testbed.errors import TestbedError
@@ -25,18 +25,19 @@ from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.programs.description import Program
 from testbed.records.fidelity.unplanned_loss import UnplannedLoss
 
-ORDER_BYTES = 50_000
+MAX_START_COMMAND_BYTES = 50_000
 """The maximum size of the start commands in one message. The socket can hold four times as much."""
 
-STOP_S = 1.0
-"""The longest wait for agents to confirm the end of their runs. A later agent is late anyway."""
+STOP_TIMEOUT_S = 1.0
+"""The longest wait for agents to confirm the end of their runs. An agent that needs longer has
+missed its deadlines anyway."""
 
-READY_S = 60.0
+READY_TIMEOUT_S = 60.0
 """The timeout for agents to start, or to end after a signal."""
 
 
 class SessionError(TestbedError):
-    """Agents cannot be started, or do not answer any more. The message names the host."""
+    """Agents cannot be started, or no longer respond. The message names the host."""
 
 
 class BrokenProgram(SessionError):
@@ -98,7 +99,8 @@ class AgentControl:
 
         # Reports that the session has not fetched yet.
         self.activity: dict[int, Activity] = {}
-        self._new_settlements: list[tuple[int, int]] = []
+        self._new_settled_nodes: list[tuple[int, int]] = []
+        """Pairs of a run and a node that has delivered, or declared lost, all its multicasts."""
         self._death_reasons: list[str] = []
         self._run_errors: list[tuple[int, str]] = []
         """Pairs of a run and the error that an agent reported in it."""
@@ -131,14 +133,16 @@ class AgentControl:
         for run in runs:
             self.active_runs.pop(run, None)
             self.activity.pop(run, None)
-        self._hang_detector.expect_answers(self._fleet.pids, runs, time.monotonic())
+        self._hang_detector.expect_confirmations(self._fleet.pids, runs, time.monotonic())
         self.send({"do": "stop", "runs": list(runs)})
 
     def await_stop(self, run: int) -> None:
         """Waits until all agents that are not paused have confirmed the end of a run."""
-        deadline_s = time.monotonic() + STOP_S
+        deadline_s = time.monotonic() + STOP_TIMEOUT_S
         for process in [each for each in self._fleet.pids if each not in self._fleet.paused]:
-            while self._hang_detector.owes_answer(process, run) and time.monotonic() < deadline_s:
+            while (
+                self._hang_detector.is_unconfirmed(process, run) and time.monotonic() < deadline_s
+            ):
                 self.listen(0.01)
 
     def skip(self, skip: Skip, meanwhile: Callable[[], None]) -> None:
@@ -146,17 +150,17 @@ class AgentControl:
         repeatedly during a long wait."""
         self.await_restarts()  # they must have their commands before the clock moves
         (process,) = self._fleet.pids
-        self._hang_detector.expect_answers([process], [SKIP], time.monotonic())
+        self._hang_detector.expect_confirmations([process], [SKIP], time.monotonic())
         self.send({"do": "skip", "skip": skip._asdict()})
-        self.listen(PACE_S)
-        while self._hang_detector.owes_answer(process, SKIP):
+        self.listen(POLL_INTERVAL_S)
+        while self._hang_detector.is_unconfirmed(process, SKIP):
             meanwhile()
-            self.listen(PACE_S if self._hang_detector.owes_answer(process, SKIP) else 0)
+            self.listen(POLL_INTERVAL_S if self._hang_detector.is_unconfirmed(process, SKIP) else 0)
 
     def settlements(self, timeout_s: float) -> list[tuple[int, int]]:
         """Returns (run, node) for each node that has finished a stream since the last call."""
         self.listen(timeout_s)
-        settled, self._new_settlements = self._new_settlements, []
+        settled, self._new_settled_nodes = self._new_settled_nodes, []
         return settled
 
     def deaths(self) -> list[str]:
@@ -218,7 +222,7 @@ class AgentControl:
         """Sends all agents the command to exit, and waits until they have."""
         self._is_shutting_down = True
         live_nodes = set(range(len(self._host_names))) - self._killed_by_fault
-        self._hang_detector.expect_answers(self._fleet.pids, [EXIT], time.monotonic())
+        self._hang_detector.expect_confirmations(self._fleet.pids, [EXIT], time.monotonic())
         self.send({"do": "exit"})
         self._wait_for_nodes("exit", lambda: live_nodes - self._exited_nodes)
 
@@ -233,7 +237,7 @@ class AgentControl:
         `action` names the agents' expected step, such as "start" or "exit". Raises
         `SessionError` after a timeout, or if an agent cannot start."""
         # Wait twice as long for an exit, so that `HangDetector` can first kill a hung agent.
-        timeout_s = READY_S * (1 + (action == "exit"))
+        timeout_s = 2 * READY_TIMEOUT_S if action == "exit" else READY_TIMEOUT_S
         if self._program is not None:  # the driver reports and ends programs that do not get ready
             timeout_s += 3 * (self._program.ready_s + len(self._host_names))
         deadline = time.monotonic() + timeout_s
@@ -255,7 +259,7 @@ class AgentControl:
     def _make_timeout_error(
         self, missing_nodes: set[int], action: str, waited_s: float
     ) -> SessionError:
-        """Returns the error for agents that did not answer in time."""
+        """Returns the error for agents that did not respond in time."""
         round_hint = "" if action == "start" else "lengthen round_s, or "
         return SessionError(
             f"{len(missing_nodes)} of {len(self._host_names)} agents did not {action} within "
@@ -283,19 +287,19 @@ class AgentControl:
             if kind == "infected":
                 self._on_infection(report)
             elif kind == "settled":
-                self._new_settlements.append((report["run"], report["node"]))
+                self._new_settled_nodes.append((report["run"], report["node"]))
             elif kind in ("busy", "quiet") and report["run"] in self.activity:
-                self.activity[report["run"]].take(report, time.monotonic_ns())
+                self.activity[report["run"]].update(report, time.monotonic_ns())
             elif kind == "skipping":
                 self._hang_detector.note_progress(report["node"], time.monotonic())
             elif kind == "skipped":
-                self._hang_detector.note_answer(report["node"], SKIP, time.monotonic())
+                self._hang_detector.note_confirmation(report["node"], SKIP, time.monotonic())
             elif kind == "ready":
                 self.ready_nodes.add(report["node"])
                 self._restore_state(report["node"])
             elif kind == "stopped":
                 process = self._fleet.process_of(report["node"])
-                self._hang_detector.note_answer(process, report["run"], time.monotonic())
+                self._hang_detector.note_confirmation(process, report["run"], time.monotonic())
             elif kind == "exited":
                 self._exited_nodes.add(report["node"])
             elif kind == "diagnosis":
@@ -377,7 +381,7 @@ class AgentControl:
                     if self._has_skipping_clock
                     else self.death_counts[node]
                 )
-                runs.append({**self.active_runs[run], "again": incarnation})
+                runs.append({**self.active_runs[run], "restarts": incarnation})
             self.send({"do": "start", "runs": runs}, [node])
 
 
@@ -387,7 +391,7 @@ def _split_into_messages(runs: Sequence[dict[str, Any]]) -> Iterator[list[dict[s
     message_bytes = 0
     for run in runs:
         run_bytes = len(json.dumps(run))
-        if runs_in_message and message_bytes + run_bytes > ORDER_BYTES:
+        if runs_in_message and message_bytes + run_bytes > MAX_START_COMMAND_BYTES:
             yield runs_in_message
             runs_in_message, message_bytes = [], 0
         runs_in_message.append(run)

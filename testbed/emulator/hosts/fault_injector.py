@@ -1,4 +1,4 @@
-"""Carries out a timeline of faults on hosts, by signals, links and rules at routers.
+"""Injects the faults of a timeline into an emulated network, with signals and firewall rules.
 
 A killed agent gets SIGKILL and loses its socket. A paused agent is stopped, and its socket fills.
 Links go down at both ends. Partitions and the loss of a fault are rules at the routers
@@ -6,8 +6,8 @@ Links go down at both ends. Partitions and the loss of a fault are rules at the 
 
 Each step is done at its time, or some milliseconds later on a busy machine. `executed_steps` has
 the real times. If a step is too late, `lateness_error` has the reason to void the runs. If a step
-makes nodes late, that lateness is excused, see `testbed.records.fidelity.expected_lateness`. After
-the runs, all faults are undone.
+makes nodes late, that lateness is expected and voids no run, see
+`testbed.records.fidelity.expected_lateness`. After the runs, all faults are undone.
 """
 
 import signal
@@ -35,7 +35,7 @@ from topologies.graph import Graph
 
 
 class FaultInjector:
-    """The faults of the runs of one batch. Times are nanoseconds on the agents' clock."""
+    """Injects the faults of one batch of runs. Times are nanoseconds on the agents' clock."""
 
     def __init__(
         self,
@@ -49,38 +49,43 @@ class FaultInjector:
         tenth of `scale_s`, which defaults to `round_s`."""
         self.state = State(session.graph.nodes, timeline)
         self.playback = Playback(timeline)
-        self._done: list[tuple[int, dict[str, Any]]] = []
+        self._executed: list[tuple[int, dict[str, Any]]] = []
         """Each step that was done, with its time."""
         self.windows: list[Window] = []
+        """The periods in which a node may be late, because a fault had paused or killed it."""
         self.unplugged: set[int] = set()
         """The nodes whose link was down at some time."""
         self.restarted: set[int] = set()
         """The nodes that were started again since the caller last cleared this."""
         self.lateness_error = ""
-        """The complaint about a step that was too late; empty if there was none."""
+        """The error message for the first step that was too late; empty if there was none."""
         self.start_ns = 0
         """The start of the runs, or of the first one; 0 until it is known."""
         self._session = session
         self._faults = faults
         self._graph: Graph = session.graph
-        self._scale_s = scale_s or round_s
+        self._lateness_scale_s = scale_s or round_s
         # After a pause, a node first handles its queue. Lateness in this time is excused too.
         self._catch_up_ns = int(health.MAX_LATE_SHARE * round_s * 1e9)
-        self._since: dict[int, int] = {}
-        self._starting: set[int] = set()
-        self._parting: set[int] = set()
-        """The nodes that have said goodbye and are about to be killed."""
-        self._overflowed: dict[int, int] = {}
-        """For each node that is stopped or catching up: its number of overflows before."""
+        self._outage_start_ns: dict[int, int] = {}
+        """When each node was last killed or paused."""
+        self._restarting: set[int] = set()
+        """The nodes that were restarted, and are not ready yet."""
+        self._leaving: set[int] = set()
+        """The nodes that have announced that they leave the group, and are about to be killed."""
+        self._overflows_before_pause: dict[int, int] = {}
+        """For each node that is paused or catching up, its count of socket overflows before the
+        pause."""
         self._catching_up: dict[int, int] = {}
-        """For each node that continues after a fault: when it will have caught up."""
-        self._ahead_s: dict[int, float] = {}
+        """For each resumed node, the time by which it should have handled its backlog."""
+        self._clock_offsets_s: dict[int, float] = {}
         """Seconds by which the clock of a node is ahead, if a fault has changed it."""
-        self._weathers = {
-            place: Weather(self._graph, fault.profile)
-            for place, fault in enumerate(faults)
+        self._link_profiles = {
+            index: Weather(self._graph, fault.profile)
+            for index, fault in enumerate(faults)
             if fault.profile is not None
         }
+        """For each "weather" fault, the profile of link impairments that change over time."""
         if any(step.effect and step.effect.on in ("link", "path") for step in timeline.steps):
             session.rules.install(faults, timeline)
         if timeline.steps:
@@ -90,11 +95,11 @@ class FaultInjector:
     def executed_steps(self) -> list[dict[str, Any]]:
         """The steps done so far, each with its time in ns since the start (negative before it) and
         its duration."""
-        return [{"at_ns": began_ns - self.start_ns, **row} for began_ns, row in self._done]
+        return [{"at_ns": began_ns - self.start_ns, **row} for began_ns, row in self._executed]
 
     def begin(self) -> None:
         """Injects the faults that are due before the runs start. Agents that are then dead get no
-        orders."""
+        commands."""
         self._execute_steps(self.playback.take(0.0))
 
     @property
@@ -115,8 +120,8 @@ class FaultInjector:
 
     def advance(self) -> None:
         """Carries out all steps of the fault timeline that are due."""
-        if ready := self._starting & self._session.ready:
-            self._starting -= ready
+        if ready := self._restarting & self._session.ready:
+            self._restarting -= ready
             self._excuse_lateness(sorted(ready))
         now_ns = self._session.now_ns()
         self._excuse_overflows([node for node, at in self._catching_up.items() if at <= now_ns])
@@ -129,12 +134,12 @@ class FaultInjector:
         """Carries out an unscheduled fault step at once, and returns its time in ns. `do` is the
         action, such as "kill", or "cut" for a partition into `sides`. An action that ends an
         effect, such as "resume", ends it whichever fault caused it."""
-        fault = len(self._faults) + len(self._done)
+        fault = len(self._faults) + len(self._executed)
         if sides:
             self._session.rules.add_partition(fault, sides, alone=self.state.quiet)
             self.state.add_sides(fault, sides)
         self._execute_steps([Step(self.seconds(), do, tuple(nodes), fault, lifts=do in ENDS)])
-        return self._done[-1][0]
+        return self._executed[-1][0]
 
     def end(self, *, revives: bool = True) -> None:
         """Undoes all faults, and waits until all agents run again and no link holds packets that a
@@ -146,23 +151,23 @@ class FaultInjector:
         self._session.detours.switch(frozenset(), frozenset())
         for fault in sorted(self.state.cuts | self.state.lossy):
             self._session.rules.switch(fault, False)
-        for each in self._weathers.values():
+        for each in self._link_profiles.values():
             self._session.impair(each.end())
         self._resume(sorted(self.state.paused))
         if self._catching_up:
             self._session.wait_until(max(self._catching_up.values()) / 1e9)
         self._excuse_overflows([*self._catching_up])
-        self._session.set_clocks(dict.fromkeys(self._ahead_s, 0.0))
+        self._session.set_clocks(dict.fromkeys(self._clock_offsets_s, 0.0))
         self._session.set_dropping(sorted(self.state.dropping), False)
-        dead = sorted(self.state.dead | self._parting)
-        if self._parting:
-            self._kill(sorted(self._parting))
+        dead = sorted(self.state.dead | self._leaving)
+        if self._leaving:
+            self._kill(sorted(self._leaving))
         if dead and revives:
             self._session.revive(dead)
         if revives or not dead:
             self._session.await_ready(range(self._graph.nodes))
         self._session.mark_links_up()
-        if self._weathers:  # packets that links still hold would delay those of later runs
+        if self._link_profiles:  # packets that links still hold would delay those of later runs
             self._session.wait_until_idle()
 
     def _execute_steps(self, steps: Sequence[Step]) -> None:
@@ -181,7 +186,7 @@ class FaultInjector:
         self, step: Step, numbers: Sequence[int], router_links: Sequence[str]
     ) -> None:
         """Carries out one step. `numbers` identifies what it changes: usually nodes, but the fault
-        for a partition or loss, and the entry of the profile for a "weather" step."""
+        for a partition or loss, and the row of the profile for a "weather" step."""
         match step.do:
             case "kill":
                 self._kill(numbers)
@@ -206,54 +211,54 @@ class FaultInjector:
                 for fault in numbers:
                     self._session.rules.switch(fault, step.do in ("cut", "lossy"))
             case "leave":
-                self._parting |= set(numbers)
+                self._leaving |= set(numbers)
                 self._session.leave(numbers)
             case "flip":
                 self._session.flip(numbers, int(self._faults[step.fault].bit or 0))
             case "weather":
-                self._session.impair(self._weathers[step.fault].take(numbers[0]))
+                self._session.impair(self._link_profiles[step.fault].take(numbers[0]))
             case _:
                 raise ValueError(f"{__name__} has no case for the step {step.do!r}")
 
     def _record_step(self, step: Step, numbers: Sequence[int], began_ns: int) -> None:
         """Adds a step to `executed_steps`, and checks whether it was on time."""
         took_ns = self._session.now_ns() - began_ns
-        of_path = step.effect is not None and step.effect.on == "path"
-        nodes = step.nodes if of_path else numbers
+        affects_path = step.effect is not None and step.effect.on == "path"
+        nodes = step.nodes if affects_path else numbers
         row = {"do": step.do, "nodes": list(nodes), "fault": step.fault, "took_ns": took_ns}
-        self._done.append((began_ns, row))
+        self._executed.append((began_ns, row))
         if self.start_ns and not self.lateness_error:  # steps before the start are never late
             what = f"step {step.do} of fault {step.fault}"
             self.lateness_error = health.describe_if_late(
-                what, self.seconds() - step.at_s, self._scale_s, at=""
+                what, self.seconds() - step.at_s, self._lateness_scale_s, at=""
             )
 
     def _step_clocks(self, nodes: Sequence[int], seconds: float) -> None:
-        stepped = {node: self._ahead_s.get(node, 0.0) + seconds for node in nodes}
-        self._ahead_s |= stepped
+        stepped = {node: self._clock_offsets_s.get(node, 0.0) + seconds for node in nodes}
+        self._clock_offsets_s |= stepped
         self._session.set_clocks(stepped)
 
     def _kill(self, nodes: Sequence[int]) -> None:
         now_ns = self._session.now_ns()
-        for node in self._starting & set(nodes):  # its delay began when it was killed
-            self._starting.discard(node)
-            self.windows.append(Window(node, self._since[node], now_ns))
-        self._since |= dict.fromkeys(nodes, now_ns)
-        self._parting -= set(nodes)
+        for node in self._restarting & set(nodes):  # killed again before it was ready
+            self._restarting.discard(node)
+            self.windows.append(Window(node, self._outage_start_ns[node], now_ns))
+        self._outage_start_ns |= dict.fromkeys(nodes, now_ns)
+        self._leaving -= set(nodes)
         self._session.kill(nodes)
         self._excuse_overflows(nodes)
 
     def _restart(self, nodes: Sequence[int]) -> None:
         self._session.revive(nodes)
-        self._starting |= set(nodes)
+        self._restarting |= set(nodes)
         self.restarted |= set(nodes)
 
     def _pause(self, nodes: Sequence[int]) -> None:
         now_ns = self._session.now_ns()
-        self._since |= dict.fromkeys(nodes, now_ns)
+        self._outage_start_ns |= dict.fromkeys(nodes, now_ns)
         for node in nodes:
             self._catching_up.pop(node, None)
-            self._overflowed.setdefault(node, self._count_overflows(node))
+            self._overflows_before_pause.setdefault(node, self._count_overflows(node))
         self._session.fleet.signal(nodes, signal.SIGSTOP)
 
     def _resume(self, nodes: Sequence[int]) -> None:
@@ -264,7 +269,7 @@ class FaultInjector:
         """Marks the socket overflows of these nodes since their pause as planned loss. Call it when
         they have caught up, or are dead."""
         for node in nodes:
-            before = self._overflowed.pop(node, None)
+            before = self._overflows_before_pause.pop(node, None)
             self._catching_up.pop(node, None)
             if before is not None:
                 self._session.unplanned_loss.excused += self._count_overflows(node) - before
@@ -276,7 +281,7 @@ class FaultInjector:
         """Records the time windows in which resumed or restarted nodes may be late. Returns the end
         of these windows."""
         until_ns = self._session.now_ns() + self._catch_up_ns
-        self.windows += [Window(node, self._since[node], until_ns) for node in nodes]
+        self.windows += [Window(node, self._outage_start_ns[node], until_ns) for node in nodes]
         return until_ns
 
     def _switch_host_links(self, nodes: Sequence[int], *, up: bool) -> None:
@@ -316,16 +321,16 @@ class FaultInjector:
         multicast = self._session.multicast
         if multicast is not None and not up:
             multicast.withhold(ports)
-        for ways, link in links.items():
+        for directions, link in links.items():
             # Nothing else happens inside this context, because packets that are sent meanwhile may
             # be lost uncounted.
-            with nullcontext() if up else self._count_link_down_losses(ways):
+            with nullcontext() if up else self._count_link_down_losses(directions):
                 for intf in (link.intf1, link.intf2):
                     intf.ifconfig("up" if up else "down")
         if multicast is not None and up:
             multicast.resume(ports)
 
-    def _count_link_down_losses(self, ways: Sequence[str]) -> AbstractContextManager[None]:
+    def _count_link_down_losses(self, directions: Sequence[str]) -> AbstractContextManager[None]:
         return self._session.shaping.going_down(
-            key_by_router_port(self._graph, dict.fromkeys(ways))
+            key_by_router_port(self._graph, dict.fromkeys(directions))
         )

@@ -1,16 +1,16 @@
-"""Rules at the routers for partitions, loss and broken links, which can be switched in
-microseconds.
+"""Injects partitions, loss and link failures with nftables rules that switch in microseconds.
 
 Every router has the rules of all faults of a run from the start. Each rule has its own set, and
 does nothing while that set is empty. So adding one element to one set switches the rule on. Every
 router gets the same message, and a partition of a thousand hosts takes no longer than one of four.
-Dropped packets are counted by the device through which they would have left, which explains these
-losses.
+Dropped packets are counted by the device through which they would have left, so that the check of
+packet conservation can account for them.
 
 The rules for packets to a host are on its port of the bridge, after the counters and before the
 loss of its link. So they also see copies of multicasts, and packets within a subnet. The rules for
 packets that a router forwards, and for hosts whose link is down, are in the forward hook. The rules
-for the router's copies of multicasts are in the output hook.
+for the router's copies of multicasts are in the output hook. Every rule drops a packet by jumping
+to the chain `cut`, which counts it.
 """
 
 from collections.abc import Mapping, Sequence
@@ -32,10 +32,10 @@ from topologies.model.elements import bridge_device, router_port
 
 TABLE = "testbed_faults"
 OUT_OF_RANGE = "ip daddr 224.0.0.0/4 oifname . ip saddr != @near"
-"""Multicasts in a field of radio nodes on their way to a host that is too far from the sender."""
+"""Matches the multicasts of a wireless topology that go to a host outside the sender's range."""
 ETHER_TYPE_IPV4 = b"\x08\x00"
 _PRIORITY = 0
-"""After the counters (-300), before the loss of the link (300)."""
+"""The priority of the hooks: after the counters (-300), and before the loss of the link (300)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +49,8 @@ class FaultDrops:
 
 
 class FaultRules:
-    """The rules of one network. Raises `TestbedError` if nftables refuses them."""
+    """The fault rules of all routers of one network. Raises `TestbedError` if nftables rejects
+    them."""
 
     def __init__(self, net: Nodes, graph: Graph) -> None:
         self._graph = graph
@@ -57,9 +58,7 @@ class FaultRules:
         self._routers = [router.name for router in graph.routers]
         self._nft = {name: Nft(net.get(name).netns) for name in self._routers}
         self._switches = {name: SetSwitch(net.get(name).netns, name) for name in self._routers}
-        self._sets: list[str] = []
-        """The sets of the present faults. All routers have the same."""
-        self._on: set[str] = set()
+
         try:
             for name in self._routers:
                 self._nft[name].change(self._format_base_tables(name))
@@ -74,14 +73,12 @@ class FaultRules:
 
     def install(self, faults: Sequence[Fault], timeline: Timeline) -> None:
         """Replaces all fault rules by the rules that `faults` need, switched off. `timeline` says
-        which nodes each fault hits."""
-        sets = ["down", *(f"on_{place}" for place in range(len(faults)))]
+        which nodes each fault affects."""
+
         for name in self._routers:
             self._nft[name].change(
                 self._format_cleanup(name) + self._format_fault_rules(name, faults, timeline)
             )
-        self._sets = sets
-        self._on = set()
 
     def add_partition(self, fault: int, sides: Sequence[frozenset[int]], *, alone: bool) -> None:
         """Adds the rules, switched off, that split the nodes into `sides` for the fault with this
@@ -111,13 +108,13 @@ class FaultRules:
         """Returns the counts of datagrams that faults have dropped so far; exact after traffic has
         stopped."""
         ports = {router_port(host): host.name for host in self._graph.hosts}
-        towards: dict[str, int] = {}
+        by_host: dict[str, int] = {}
         forwarded: dict[str, dict[str, int]] = {}
         for name in self._routers:
             listed = self._nft[name].listed(f"set {self._family} {TABLE} cut_udp")
-            towards |= {ports[device]: count for device, count in _parse_counts(listed).items()}
+            by_host |= {ports[device]: count for device, count in _parse_counts(listed).items()}
             forwarded[name] = _parse_counts(self._nft[name].listed(f"set ip {TABLE} cut_udp"))
-        return FaultDrops(towards, forwarded)
+        return FaultDrops(by_host, forwarded)
 
     def _update_set(self, family: str, name: str, keys: Sequence[bytes], present: bool) -> None:
         switches = self._switches.values()
@@ -129,12 +126,12 @@ class FaultRules:
     def _format_base_tables(self, router: str) -> str:
         """Returns the nft commands for a router's permanent hooks and drop counters."""
         hosts = [router_port(host) for host in self._list_hosts(router)]
-        sides = [*multicast_reach.device_names(self._graph, router)]
+        router_devices = [*multicast_reach.device_names(self._graph, router)]
         copied = f"{multicast_reach.COPIED} goto out"
         text = ""
         for family, devices, hooks in (
             (self._family, hosts, {"postrouting": "goto out"}),
-            ("ip", sides, {"forward": "goto out", "output": copied}),
+            ("ip", router_devices, {"forward": "goto out", "output": copied}),
         ):
             text += (
                 f"table {family} {TABLE}\ndelete table {family} {TABLE}\n"
@@ -182,56 +179,56 @@ class FaultRules:
             f'add rule ip {TABLE} out oifname "{bridge_device(subnet)}" ip daddr @down goto cut'
             for subnet in self._graph.subnets_of(router)
         ]
-        for place, fault in enumerate(faults):
-            text += self._format_switch_sets(place)
+        for index, fault in enumerate(faults):
+            text += self._format_switch_sets(index)
             if fault.sets is not None:
-                text += self._format_partition_rules(router, place, timeline.sides[place])
+                text += self._format_partition_rules(router, index, timeline.sides[index])
             elif fault.loss_ratio is not None:
-                text += self._format_loss_rules(router, place, fault, timeline.targets[place])
+                text += self._format_loss_rules(router, index, fault, timeline.targets[index])
         return "\n".join(text) + "\n"
 
-    def _format_switch_sets(self, place: int) -> list[str]:
+    def _format_switch_sets(self, index: int) -> list[str]:
         families = self._family, "ip"
-        return [f"add set {each} {TABLE} on_{place} {{ type ether_type; }}" for each in families]
+        return [f"add set {each} {TABLE} on_{index} {{ type ether_type; }}" for each in families]
 
     def _format_partition_rules(
-        self, router: str, place: int, sides: Sequence[frozenset[int]]
+        self, router: str, index: int, sides: Sequence[frozenset[int]]
     ) -> list[str]:
-        named = set().union(*sides)
-        rest = frozenset(range(self._graph.nodes)) - named
-        text = [self._format_address_set(f"hosts_{place}", range(self._graph.nodes))]
+        listed_nodes = set().union(*sides)
+        rest = frozenset(range(self._graph.nodes)) - listed_nodes
+        text = [self._format_address_set(f"hosts_{index}", range(self._graph.nodes))]
         for number, side in enumerate([*sides, rest]):
             ports = [router_port(h) for h in self._list_hosts(router) if h.node in side]
             if not side or not ports:
                 continue
-            name = f"{place}_{number}"
+            name = f"{index}_{number}"
             text += [
                 self._format_address_set(f"side_{name}", sorted(side)),
                 f"add set {self._family} {TABLE} ports_{name} "
                 f"{{ type ifname; {_format_elements(ports)} }}",
                 # After a look-up of the protocol in a set, nftables 1.1 must be told that it is IP.
-                f"add rule {self._family} {TABLE} out meta protocol @on_{place} meta protocol ip "
-                f"oifname @ports_{name} ip saddr @hosts_{place} ip saddr != @side_{name} goto cut",
+                f"add rule {self._family} {TABLE} out meta protocol @on_{index} meta protocol ip "
+                f"oifname @ports_{name} ip saddr @hosts_{index} ip saddr != @side_{name} goto cut",
             ]
         return text
 
     def _format_loss_rules(
-        self, router: str, place: int, fault: Fault, targets: Sequence[int]
+        self, router: str, index: int, fault: Fault, targets: Sequence[int]
     ) -> list[str]:
-        x = threshold(fault.loss_ratio or 0.0)
-        chance = "" if x >= MODULUS else f"numgen random mod {MODULUS} < {x} "
+        limit = threshold(fault.loss_ratio or 0.0)
+        random_match = "" if limit >= MODULUS else f"numgen random mod {MODULUS} < {limit} "
         if fault.router is not None:
-            rule = f"add rule ip {TABLE} out meta protocol @on_{place} {chance}goto cut"
+            rule = f"add rule ip {TABLE} out meta protocol @on_{index} {random_match}goto cut"
             return [rule] if fault.router == router else []
-        hit = set(targets)
-        ports = [router_port(h) for h in self._list_hosts(router) if h.node in hit]
+        target_nodes = set(targets)
+        ports = [router_port(h) for h in self._list_hosts(router) if h.node in target_nodes]
         if not ports:
             return []
         return [
-            f"add set {self._family} {TABLE} ports_{place} "
+            f"add set {self._family} {TABLE} ports_{index} "
             f"{{ type ifname; {_format_elements(ports)} }}",
-            f"add rule {self._family} {TABLE} out meta protocol @on_{place} oifname @ports_{place} "
-            f"{chance}goto cut",
+            f"add rule {self._family} {TABLE} out meta protocol @on_{index} oifname @ports_{index} "
+            f"{random_match}goto cut",
         ]
 
     def _format_address_set(self, name: str, nodes: Sequence[int]) -> str:

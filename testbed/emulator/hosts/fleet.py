@@ -1,4 +1,4 @@
-"""The interface to a *fleet*: the processes that run the agents of one session.
+"""Defines the interface to a *fleet*: the processes that run the agents of one session.
 
 There are four kinds, each in a module of this package. `shared_processes` runs the agents of many
 hosts in each process. `process_per_host` gives each host a process of its own. `skipping_fleet`

@@ -1,8 +1,9 @@
-"""Finds agents that are alive but do not answer, because they are stopped or in an endless loop.
+"""Detects agents that are alive but do not respond, because they are stopped or in an endless loop.
 
-These are agents that no fault has stopped. Such an agent must be ended, so that another one can
-take its place. Agents confirm the end of each run. The missing confirmations of a dead agent show
-which runs are void because of it, even if these runs seemed to be over.
+Agents that a fault has paused are ignored. The process of a hung agent must be killed, so that a
+new one can replace it. Each process confirms the end of each run. If it dies, the runs that it has
+not confirmed are void, even if they seemed to be over. Processes are identified by their number in
+the fleet.
 """
 
 from collections.abc import Callable, Collection, Iterable
@@ -16,26 +17,28 @@ STATES = {
     "T": VoidReason("was stopped by a signal (SIGSTOP?)", STOPPED),
     "t": VoidReason("was stopped by a debugger", STOPPED),
 }
-"""Words for the states in /proc."""
+"""The description of each stopped state that /proc/PID/stat can show."""
 
-STILL_S = 2.0
-"""Seconds. An agent that is stopped for a shorter time only counts as late."""
+MAX_STOPPED_S = 2.0
+"""A process that is stopped for longer than this has hung. A shorter stop only makes it late."""
 
-SILENT_S = 60.0
-"""Seconds for which an agent may be too busy to answer."""
+MAX_SILENCE_S = 60.0
+"""How long a process may be too busy to send a confirmation."""
 
-PACE_S = 0.5
-PACE_A_NODE_S = 0.005
-"""Seconds between two polls of all agents. A poll of one agent takes 35 us."""
+POLL_INTERVAL_S = 0.5
+POLL_INTERVAL_PER_PROCESS_S = 0.005
+"""The time between two polls of all processes: a fixed part, and a part for each process. Polling
+one process takes 35 us."""
 
 EXIT = 0
-"""The number for the end of the session, which agents also confirm. Runs count from 1."""
+"""Used in place of a run number to confirm the command to exit. Real runs count from 1."""
 SKIP = -1
-"""The number for a skip of idle time, likewise."""
+"""Used in place of a run number to confirm a command that advances virtual time."""
 
 
-class Stop(NamedTuple):
-    """An agent that is stopped, and when that was first seen."""
+class StoppedProcess(NamedTuple):
+    """A process that is stopped: since when, and its line in /proc/PID/stat and its count of socket
+    overflows at that time."""
 
     since_s: float
     stat: str
@@ -43,83 +46,91 @@ class Stop(NamedTuple):
 
 
 class HangDetector:
-    """The missing confirmations of one session's agents, and the agents that do not answer."""
+    """Tracks the confirmations that a session's processes have yet to send, and finds hung
+    processes."""
 
     def __init__(self, overflows: Callable[[int], int]) -> None:
-        """`overflows(node)` returns how many datagrams the node's full socket has dropped so
-        far."""
+        """`overflows(process)` returns how many datagrams the full sockets of a process have
+        dropped so far."""
         self.void_runs: dict[int, str] = {}
         """Runs that an agent did not finish, each with the reason."""
         self.ended: dict[int, str] = {}
-        """Agents that must be ended, each with the way in which it does not answer."""
-        self._overflows = overflows
-        self._owed: dict[int, set[int]] = {}
-        self._heard_s: dict[int, float] = {}
-        self._stopped: dict[int, Stop] = {}
-        self._next_s = 0.0
+        """The hung processes that must be killed, each with a description of the symptom."""
+        self._count_overflows = overflows
+        self._unconfirmed: dict[int, set[int]] = {}
+        self._last_report_s: dict[int, float] = {}
+        self._stopped: dict[int, StoppedProcess] = {}
+        self._next_poll_s = 0.0
 
-    def expect_answers(self, nodes: Iterable[int], runs: Collection[int], now_s: float) -> None:
-        """Notes that these agents must confirm the end of these runs."""
-        for node in nodes:
-            owed = self._owed.setdefault(node, set())
-            if not owed:
-                self._heard_s[node] = now_s
-            owed.update(runs)
+    def expect_confirmations(
+        self, processes: Iterable[int], runs: Collection[int], now_s: float
+    ) -> None:
+        """Notes that these processes must confirm the end of these runs."""
+        for process in processes:
+            unconfirmed = self._unconfirmed.setdefault(process, set())
+            if not unconfirmed:
+                self._last_report_s[process] = now_s
+            unconfirmed.update(runs)
 
-    def note_answer(self, node: int, run: int, now_s: float) -> None:
-        """Notes that an agent has ended a run."""
-        self._owed.get(node, set()).discard(run)
-        self._heard_s[node] = now_s
+    def note_confirmation(self, process: int, run: int, now_s: float) -> None:
+        """Notes that a process has confirmed the end of a run."""
+        self._unconfirmed.get(process, set()).discard(run)
+        self._last_report_s[process] = now_s
 
-    def note_progress(self, node: int, now_s: float) -> None:
-        """Notes that an agent is still at work."""
-        self._heard_s[node] = now_s
+    def note_progress(self, process: int, now_s: float) -> None:
+        """Notes that a process is still working."""
+        self._last_report_s[process] = now_s
 
-    def owes_answer(self, node: int, run: int) -> bool:
-        """Returns whether a living agent has not confirmed the end of a run yet."""
-        return run in self._owed.get(node, ())
+    def is_unconfirmed(self, process: int, run: int) -> bool:
+        """Returns whether a live process has not confirmed the end of a run yet."""
+        return run in self._unconfirmed.get(process, ())
 
-    def note_death(self, node: int, why: str = "") -> int:
-        """Notes that an agent is dead. The runs whose end it has not confirmed become void for the
-        reason `why`. An empty `why` means a planned kill, which voids no run.
+    def note_death(self, process: int, reason: str = "") -> int:
+        """Notes that a process is dead. The runs whose end it has not confirmed become void, with
+        this `reason`. An empty `reason` means a planned kill, which voids no run.
 
-        Returns the number of datagrams that found its socket full while it was stopped.
+        Returns the number of datagrams that its full sockets dropped while it was stopped.
         """
-        for run in self._owed.pop(node, set()) - {EXIT, SKIP}:
-            if why:
-                self.void_runs.setdefault(run, why)
-        self.ended.pop(node, None)
-        stopped = self._stopped.pop(node, None)
-        return 0 if stopped is None else self._overflows(node) - stopped.overflows
+        for run in self._unconfirmed.pop(process, set()) - {EXIT, SKIP}:
+            if reason:
+                self.void_runs.setdefault(run, reason)
+        self.ended.pop(process, None)
+        stopped = self._stopped.pop(process, None)
+        return 0 if stopped is None else self._count_overflows(process) - stopped.overflows
 
     def poll(self, fleet: Fleet, now_s: float) -> list[int]:
-        """Returns the nodes whose agents have been found hung, and must be ended. The agents are
-        checked only from time to time."""
-        if now_s < self._next_s:
+        """Returns the processes that have newly been found hung, and must be killed. Calls within
+        the polling interval return an empty list."""
+        if now_s < self._next_poll_s:
             return []
-        self._next_s = now_s + PACE_S + PACE_A_NODE_S * len(fleet.pids)
+        self._next_poll_s = now_s + POLL_INTERVAL_S + POLL_INTERVAL_PER_PROCESS_S * len(fleet.pids)
         hung = []
-        for node, pid in fleet.pids.items():
-            if node in fleet.paused:  # a fault has paused it
-                self._heard_s[node] = now_s
-            elif node not in self.ended and (how := self._diagnose_hang(node, pid, now_s)):
-                self.ended[node] = how
-                hung.append(node)
+        for process, pid in fleet.pids.items():
+            if process in fleet.paused:  # a fault has paused it
+                self._last_report_s[process] = now_s
+            elif process not in self.ended and (
+                symptom := self._diagnose_hang(process, pid, now_s)
+            ):
+                self.ended[process] = symptom
+                hung.append(process)
         return hung
 
-    def _diagnose_hang(self, node: int, pid: int, now_s: float) -> str:
-        """Returns a phrase that says how an agent hangs, or "" if it may still answer."""
+    def _diagnose_hang(self, process: int, pid: int, now_s: float) -> str:
+        """Returns a phrase that says how a process hangs, or "" if it may still respond."""
         state, stat = _read_process_state(pid)
         if state not in STATES:
-            self._stopped.pop(node, None)
-            silent = self._owed.get(node) and now_s - self._heard_s[node] > SILENT_S
-            return f"did not respond for {SILENT_S:.0f} s (state {state})" if silent else ""
-        known = self._stopped.get(node)
-        if known is None:
-            self._stopped[node] = Stop(now_s, stat, self._overflows(node))
-        elif stat != known.stat:  # a debugger runs it step by step
-            self._stopped[node] = Stop(now_s, stat, known.overflows)
-        elif now_s - known.since_s > STILL_S:
+            self._stopped.pop(process, None)
+            is_silent = (
+                self._unconfirmed.get(process)
+                and now_s - self._last_report_s[process] > MAX_SILENCE_S
+            )
+            return f"did not respond for {MAX_SILENCE_S:.0f} s (state {state})" if is_silent else ""
+        earlier = self._stopped.get(process)
+        if earlier is None:
+            self._stopped[process] = StoppedProcess(now_s, stat, self._count_overflows(process))
+        elif stat != earlier.stat:  # a debugger runs it step by step
+            self._stopped[process] = StoppedProcess(now_s, stat, earlier.overflows)
+        elif now_s - earlier.since_s > MAX_STOPPED_S:
             return STATES[state]
         return ""
 

@@ -1,8 +1,9 @@
-"""Reads all counts for packet conservation from the kernel: sockets, devices, counters, shaping.
+"""Reads the kernel's counters that the check of packet conservation compares.
 
-The sources are /proc/net/snmp, netstat (names of RFC 4113 and 4293) and dev of each namespace. They
-are read through /proc/thread-self, which shows the namespace of the calling thread. The network
-keeps a descriptor of each namespace open, so this works even if the host's agent is dead.
+They come from sockets, devices, the routers' rules and the links' impairments. The sources are
+/proc/net/snmp, netstat (names of RFC 4113 and 4293) and dev of each namespace. They are read
+through /proc/thread-self, which shows the namespace of the calling thread. The network keeps a
+descriptor of each namespace open, so this works even if the host's agent is dead.
 """
 
 import socket
@@ -28,8 +29,15 @@ from testbed.records.fidelity.packet_counts import (
 from topologies.graph import Graph
 from topologies.model.elements import Host, host_device, router_port
 
-_REFUSED = ("InHdrErrors", "InAddrErrors", "InDiscards", "OutDiscards", "OutNoRoutes", "FragFails")
-_NOT_SENT = ("OutDiscards", "OutNoRoutes")
+_IP_DROP_COUNTERS = (
+    "InHdrErrors",
+    "InAddrErrors",
+    "InDiscards",
+    "OutDiscards",
+    "OutNoRoutes",
+    "FragFails",
+)
+_IP_SEND_FAILURE_COUNTERS = ("OutDiscards", "OutNoRoutes")
 
 MIN_DATAGRAM_MEMORY_BYTES = 576
 """The least space that an empty datagram takes in a socket's buffer: SKB_TRUESIZE(0), which is 256
@@ -49,10 +57,10 @@ class Namespace(NamedTuple):
     """The counts of one network namespace since it was made."""
 
     snmp: Counts
-    """Routers also have "IpExt"."""
+    """The counters of /proc/net/snmp, by protocol. For routers, they include "IpExt" of netstat."""
     devices: dict[str, Device]
     waiting_bytes: int = 0
-    """Memory of the datagrams that wait in sockets."""
+    """The memory used by the unread datagrams in sockets."""
 
 
 def read(
@@ -60,17 +68,17 @@ def read(
     graph: Graph,
     counters: Counters,
     shaping: Shaper,
-    cut: FaultDrops | None = None,
+    fault_drops: FaultDrops | None = None,
     multicast: Multicast | None = None,
     looped: Mapping[str, int] | None = None,
 ) -> KernelCounts:
-    """Returns the present counts of a whole network. They are consistent once traffic has stopped.
+    """Returns the current counts of a whole network. They are consistent once traffic has stopped.
 
-    `cut` has the datagrams that rules of faults have dropped, and `multicast` the copies that
-    routers have made. `looped` has the datagrams that each host sent to itself. It is None for
-    agents, because then the device `lo` carries nothing else.
+    `fault_drops` has the datagrams that the rules of faults have dropped, and `multicast` the
+    copies that routers have made. `looped` has the datagrams that each host sent to itself. It is
+    None for agents, because then the device `lo` carries nothing else.
     """
-    cut = cut or FaultDrops()
+    fault_drops = fault_drops or FaultDrops()
     shaped = shaping.counted()
     routers, hosts = {}, {}
     with namespaces.restore_netns():
@@ -90,7 +98,7 @@ def read(
                 offered[host.name],
                 shaped.get((graph.router_of(host).name, router_port(host))),
                 shaped.get((graph.router_of(host).name, f"{router_port(host)} in")),
-                cut.ports.get(host.name, 0),
+                fault_drops.ports.get(host.name, 0),
                 None if looped is None else looped[host.name],
             )
             for host in graph.hosts
@@ -102,7 +110,7 @@ def read(
                 routers,
                 counters,
                 shaped,
-                cut.forwarded.get(router.name, {}),
+                fault_drops.forwarded.get(router.name, {}),
                 MulticastCounts() if multicast is None else multicast.read(router.name),
             )
             for router in graph.routers
@@ -111,33 +119,33 @@ def read(
     )
 
 
-def socket_capacity(asked_bytes: int = 0) -> int:
-    """Returns the maximum number of datagrams that fit into a UDP receive buffer of `asked_bytes`,
-    or of the default size if that is 0.
+def socket_capacity(requested_bytes: int = 0) -> int:
+    """Returns the maximum number of datagrams that fit into a UDP receive buffer of
+    `requested_bytes`, or of the default size if that is 0.
 
     With Linux's default of 212,992 bytes, that is 370. A socket accepts one more datagram as long
     as it is not above its limit.
     """
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
-        if asked_bytes:
-            udp.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, asked_bytes)
+        if requested_bytes:
+            udp.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, requested_bytes)
         return udp.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) // MIN_DATAGRAM_MEMORY_BYTES + 1
 
 
 def count_datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
     """Returns the UDP datagrams of all hosts so far: how many were sent, and how many were read,
-    refused, or sent to a closed port.
+    dropped with an error, or sent to a closed port.
 
-    Both numbers stop growing when no datagram is under way. This takes some 50 us for each host.
+    Both numbers stop growing when no datagram is in flight. This takes about 50 us per host.
     """
-    sent = ended = 0
+    sent = finished = 0
     with namespaces.restore_netns():
         for host in graph.hosts:
             namespaces.setns(net.get(host.name).netns, namespaces.CLONE_NEWNET)
             udp = snmp.read_udp()
             sent += udp["OutDatagrams"]
-            ended += udp["InDatagrams"] + udp["NoPorts"] + udp["InErrors"]
-    return sent, ended
+            finished += udp["InDatagrams"] + udp["NoPorts"] + udp["InErrors"]
+    return sent, finished
 
 
 def has_broadcasts(net: Nodes, graph: Graph) -> bool:
@@ -162,24 +170,25 @@ def host_counts(
     own: Namespace,
     router: Namespace,
     offered: Offered,
-    shaped: ShapingCounts | None,
-    shaped_up: ShapingCounts | None = None,
-    cut: int = 0,
+    downlink_counts: ShapingCounts | None,
+    uplink_counts: ShapingCounts | None = None,
+    fault_drops: int = 0,
     looped: int | None = None,
 ) -> HostCounts:
     """Combines the packet counts of one host from its `own` namespace and its router's.
 
-    `shaped` and `shaped_up` are the counts of its link, to and from the host. `cut` is the number
-    of datagrams that faults dropped, and `looped` the number that it sent to itself.
+    `downlink_counts` and `uplink_counts` are the counts of its link, to and from the host.
+    `fault_drops` is the number of datagrams that faults dropped, and `looped` the number that it
+    sent to itself.
     """
     udp, ip = own.snmp["Udp"], own.snmp["Ip"]
-    near, far = own.devices[host_device(host)], router.devices[router_port(host)]
+    host_end, router_end = own.devices[host_device(host)], router.devices[router_port(host)]
     # If netem's queue on the host is full, the sender's call succeeds. But the kernel counts the
     # datagram as an error of UDP and as discarded by IP, and not as sent (udp_send_skb).
     overflowed = 0
-    if shaped_up is not None and shaped_up.dropped_udp is None:
-        overflowed = min(udp["SndbufErrors"], shaped_up.dropped)
-    not_sent = sum(ip[name] for name in _NOT_SENT) - overflowed
+    if uplink_counts is not None and uplink_counts.dropped_udp is None:
+        overflowed = min(udp["SndbufErrors"], uplink_counts.dropped)
+    not_sent = sum(ip[name] for name in _IP_SEND_FAILURE_COUNTERS) - overflowed
     return HostCounts(
         sent=udp["OutDatagrams"] + overflowed,
         looped=own.devices["lo"].received if looped is None else looped,
@@ -189,11 +198,11 @@ def host_counts(
         overflows=udp["RcvbufErrors"],
         offered=offered.udp,
         offered_other=offered.other,
-        lost=_convert_to_loss(shaped),
-        lost_up=_convert_to_loss(shaped_up),
-        cut=cut,
-        dropped_up=near.send_dropped + far.receive_dropped + not_sent,
-        dropped_down=far.send_dropped + near.receive_dropped + ip["InDiscards"],
+        lost=_convert_to_loss(downlink_counts),
+        lost_up=_convert_to_loss(uplink_counts),
+        cut=fault_drops,
+        dropped_up=host_end.send_dropped + router_end.receive_dropped + not_sent,
+        dropped_down=router_end.send_dropped + host_end.receive_dropped + ip["InDiscards"],
         unread=own.waiting_bytes // MIN_DATAGRAM_MEMORY_BYTES,
     )
 
@@ -216,8 +225,8 @@ def _collect_router_counts(
     routers: dict[str, Namespace],
     counters: Counters,
     shaped: dict[tuple[str, str], ShapingCounts],
-    cut: Mapping[str, int],
-    fanned: MulticastCounts,
+    fault_drops: Mapping[str, int],
+    multicast_counts: MulticastCounts,
 ) -> RouterCounts:
     own = routers[name]
     names = device_names(graph, name)
@@ -228,8 +237,8 @@ def _collect_router_counts(
         forwarded[ports] = forwarded.get(ports, 0) + count.packets
     return RouterCounts(
         forwarded,
-        {names.get(device, device): packets for device, packets in cut.items()},
-        sum(own.snmp["Ip"][each] for each in _REFUSED) + own.snmp["IpExt"]["InNoRoutes"],
+        {names.get(device, device): packets for device, packets in fault_drops.items()},
+        sum(own.snmp["Ip"][each] for each in _IP_DROP_COUNTERS) + own.snmp["IpExt"]["InNoRoutes"],
         others,
         {
             link.device(name): PortCounts(
@@ -239,7 +248,7 @@ def _collect_router_counts(
             )
             for peer, link in graph.adjacent(name).items()
         },
-        fanned,
+        multicast_counts,
     )
 
 
@@ -264,6 +273,9 @@ def read_namespace(netns: int, *files: str, port: int | None = None) -> Namespac
     namespaces.setns(netns, namespaces.CLONE_NEWNET)
     with open("/proc/thread-self/net/dev") as devices, open("/proc/thread-self/net/udp") as sockets:
         rows = [row.split() for row in sockets.readlines()[1:]]
-        own = (row for row in rows if port in (None, int(row[1].partition(":")[2], 16)))
-        waiting = sum(int(row[4].partition(":")[2], 16) for row in own)
+        waiting = 0
+        for row in rows:
+            local_port = int(row[1].partition(":")[2], 16)
+            if port in (None, local_port):
+                waiting += int(row[4].partition(":")[2], 16)  # the column rx_queue
         return Namespace(snmp.read(*files), parse_devices(devices.read()), waiting)

@@ -1,7 +1,7 @@
-"""Partitions in a network that Mininet has built: rules at the hosts themselves.
+"""Partitions a network that a Mininet script has built, with nftables rules on its hosts.
 
-Its switches may be of any kind, so the rules of `fault_rules` have no place there. As with those,
-a packet crosses all routers before it is dropped.
+Such a network may have any kind of switch, so the router rules of `fault_rules` do not apply. As
+with those rules, a packet crosses all routers before it is dropped.
 """
 
 from collections.abc import Sequence
@@ -16,7 +16,8 @@ _TABLE = "testbed_partitions"
 
 
 class PartitionRules:
-    """The part of `FaultRules` that live partitions need. The lists are by node."""
+    """Offers the methods of `FaultRules` for partitions. The constructor's lists describe the
+    hosts, indexed by node."""
 
     def __init__(self, names: Sequence[str], namespaces: Sequence[int], addresses: Sequence[str]):
         self._namespaces, self._addresses = namespaces, addresses
@@ -26,23 +27,23 @@ class PartitionRules:
             self.close = stack.pop_all().close
 
     def add_partition(self, fault: int, sides: Sequence[frozenset[int]], *, alone: bool) -> None:
-        everyone = frozenset(range(len(self._addresses)))
-        rest = everyone.difference(*sides)
-        forget = f"table ip {_TABLE}\ndelete table ip {_TABLE}\n" if alone else ""
+        all_nodes = frozenset(range(len(self._addresses)))
+        rest = all_nodes.difference(*sides)
+        cleanup = f"table ip {_TABLE}\ndelete table ip {_TABLE}\n" if alone else ""
 
         def add_host_rules(node: int) -> None:
-            own = next(side for side in (*sides, rest) if node in side)
-            others = ", ".join(self._addresses[other] for other in sorted(everyone - own))
+            own_side = next(side for side in (*sides, rest) if node in side)
+            others = ", ".join(self._addresses[other] for other in sorted(all_nodes - own_side))
             with closing(Nft(self._namespaces[node])) as nft:
                 nft.change(
-                    f"{forget}table ip {_TABLE} {{\nset on_{fault} {{ type ether_type; }}\n"
+                    f"{cleanup}table ip {_TABLE} {{\nset on_{fault} {{ type ether_type; }}\n"
                     f"set others_{fault} {{ type ipv4_addr; elements = {{ {others} }}; }}\n"
                     f"chain cut_{fault} {{\ntype filter hook input priority 0;\n"
                     f"meta protocol @on_{fault} ip saddr @others_{fault} drop\n}}\n}}\n"
                 )
 
-        with ThreadPoolExecutor() as pool:  # each waits for the program nft
-            list(pool.map(add_host_rules, everyone))
+        with ThreadPoolExecutor() as pool:  # each thread waits for the program nft
+            list(pool.map(add_host_rules, all_nodes))
 
     def switch(self, fault: int, on: bool) -> None:
         """Switches a partition on or off at every host."""

@@ -1,4 +1,8 @@
-"""The time that a datagram takes from host to host, computed from its ticket."""
+"""Computes the delay of a datagram from one host to another, for runs in virtual time.
+
+Random delays are derived from the datagram's *ticket*, a random number that it carries; see
+`topologies.links.ticket_draws`.
+"""
 
 import pickle
 from collections.abc import Iterable
@@ -14,7 +18,8 @@ _FILE = "graph.pickle"
 
 
 class _Delay(NamedTuple):
-    """The delay of some links in a row."""
+    """The delay of consecutive links: the sum of the constant delays, and the links whose delay is
+    random."""
 
     fixed_ns: int
     varying: tuple[HashedLink, ...]
@@ -31,15 +36,15 @@ class PathDelays:
 
     def __init__(self, graph: Graph) -> None:
         self._graph = graph
-        self._out = [_join_links([(f"{host.name}>", host.send)]) for host in graph.hosts]
-        self._in = [_join_links([(host.name, host.receive)]) for host in graph.hosts]
+        self._uplinks = [_join_links([(f"{host.name}>", host.send)]) for host in graph.hosts]
+        self._downlinks = [_join_links([(host.name, host.receive)]) for host in graph.hosts]
         self._subnets = [host.subnet for host in graph.hosts]
         self._routes: dict[tuple[int, int, str], _Delay] = {}
 
     def delay_ns(self, sender: int, receiver: int, ticket: int) -> int:
         if sender == receiver:
             return 0
-        parts = [self._out[sender], self._in[receiver]]
+        parts = [self._uplinks[sender], self._downlinks[receiver]]
         if self._subnets[sender] != self._subnets[receiver]:
             parts.append(self._find_route_delay(sender, receiver))
         total_ns = 0
@@ -65,7 +70,7 @@ def save(graph: Graph, folder: Path) -> None:
     delay."""
     if impairment_effects.any_has_effect(graph.impairments(), "delays"):
         if not graph.follows_tree:
-            graph.next_hops()  # the graph keeps them; the process cannot import networkx
+            graph.next_hops()  # caches the routes, because the agents' process lacks networkx
         (folder / _FILE).write_bytes(pickle.dumps(graph))
 
 

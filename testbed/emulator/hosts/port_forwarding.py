@@ -4,8 +4,8 @@ Such a program sends to 127.0.0.1 and the port of a peer. NAT rules on the sende
 both addresses by those of the two hosts, and rules on the receiver's host restore them. Between
 the hosts it is an ordinary packet, so links, faults and counters need not know of this.
 
-Rewriting the headers without connection tracking would be simpler, but Linux refuses that in a
-user namespace.
+Rewriting the headers without connection tracking would be simpler, but Linux does not allow that in
+a user namespace.
 """
 
 import itertools
@@ -29,8 +29,8 @@ _SETTINGS = {
     "ipv4/conf/all/route_localnet": "1",
     # TCP would start each connection with what it has learned about any other peer.
     "ipv4/tcp_no_metrics_save": "1",
-    # A packet that connection tracking takes for invalid is not translated. It would find no
-    # socket, and reset its connection. Only TCP and UDP themselves shall judge packets.
+    # A packet that connection tracking considers invalid is not translated. It would find no
+    # socket, and reset its connection. So only TCP and UDP themselves validate packets.
     "netfilter/nf_conntrack_tcp_be_liberal": "1",
     "netfilter/nf_conntrack_checksum": "0",
 }
@@ -39,8 +39,8 @@ _PREFER_OWN_ADDRESS = f"insert rule ip {TABLE} arriving socket wildcard 0 accept
 """Leaves a packet as it is if its socket is bound to the host's address in the emulated network."""
 
 _first_zones = itertools.cycle(range(1, 60_000, 3))
-"""Three zones of connection tracking for each session. A script's network outlives its session,
-and so do the translations of that session's flows."""
+"""Yields the first of three connection tracking zones for each session. A script's network outlives
+its session, and so do that session's NAT entries, so the next session needs other zones."""
 
 
 @contextmanager
@@ -96,9 +96,9 @@ def _format_nat_rules(
     between_nodes = f"udp sport {listening} udp dport {listening}"
     # The quoted IP header begins 8 bytes into the ICMP message, and its ports 20 bytes later.
     quotes_nodes = f"meta l4proto icmp @th,136,8 17 @th,224,16 {listening} @th,240,16 {listening}"
-    own = f"{{ {ports.listening[node]}, {_format_port_range(ports.ephemeral(node))} }}"
+    own_ports = f"{{ {ports.listening[node]}, {_format_port_range(ports.ephemeral(node))} }}"
     has_ports = "meta l4proto { tcp, udp }"
-    stay = "".join(f"{has_ports} th dport {port} accept\n" for port in local_ports)
+    local_rules = "".join(f"{has_ports} th dport {port} accept\n" for port in local_ports)
     return f"""table ip {TABLE}
 delete table ip {TABLE}
 table ip {TABLE} {{
@@ -118,7 +118,7 @@ ct zone set {zone}
 }}
 chain leaving {{
 type nat hook output priority -100;
-{stay}ip daddr {{ 127.0.0.0/8, {addresses[node]} }} {has_ports} dnat to th dport map @owners
+{local_rules}ip daddr {{ 127.0.0.0/8, {addresses[node]} }} {has_ports} dnat to th dport map @owners
 }}
 chain leaving_source {{
 type nat hook postrouting priority 100;
@@ -126,7 +126,7 @@ oif != lo ip saddr 127.0.0.0/8 snat to {addresses[node]}
 }}
 chain arriving {{
 type nat hook prerouting priority -100;
-ip daddr {addresses[node]} {has_ports} th dport {own} dnat to {LOOPBACK}
+ip daddr {addresses[node]} {has_ports} th dport {own_ports} dnat to {LOOPBACK}
 }}
 chain arriving_source {{
 type nat hook input priority 100;
@@ -151,7 +151,7 @@ def _install_rules(rules: str, netns: int, program: Program) -> Iterator[None]:
                 f"program {program.name}: base_port needs the kernel's NAT: {error}; "
                 "load it with `sudo modprobe -a nft_chain_nat nft_nat nft_ct`"
             ) from None
-        with suppress(NftError):  # few programs need it, and the diagnosis names those
+        with suppress(NftError):  # optional; the diagnosis tells the user if a program needs it
             nft.change(_PREFER_OWN_ADDRESS)
     try:
         yield

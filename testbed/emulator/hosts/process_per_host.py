@@ -1,5 +1,4 @@
-"""A process for each host, all of them forked from one. `agents.runtime.fork_server` is its
-program."""
+"""Runs each host's agent in its own process, which `agents.runtime.fork_server` forks."""
 
 from collections.abc import Iterator, Sequence
 from signal import SIGKILL, SIGSTOP
@@ -10,17 +9,16 @@ from testbed.emulator.hosts.shared_processes import SharedProcesses
 
 
 class ProcessPerHost(SharedProcesses):
-    """The `testbed.emulator.hosts.fleet.Fleet` in which the number of a process is that of its
-    node."""
+    """A `Fleet` with one process per node. Each process has the number of its node."""
 
     LEAD_S = 0.15
-    LEAD_A_NODE_S = 0.001
+    LEAD_PER_NODE_S = 0.001
     LEAD_PER_RUN_AND_NODE_S = 0.0004
-    """Processor time for each run of an order. The first one takes an agent about 0.6 ms, each
-    further one 0.2 ms."""
+    """The CPU time to prepare one run at one node. The first run of a start command takes about 0.6
+    ms, and each further one 0.2 ms."""
 
     module = "agents.runtime.fork_server"
-    apart = True
+    has_process_per_node = True
 
     def _start_drivers(self, drivers: int) -> None:
         self._pids: dict[int, int] = {}
@@ -59,4 +57,4 @@ class ProcessPerHost(SharedProcesses):
         return deaths
 
     def lead_s(self, nodes: int, runs: int) -> float:
-        return self.LEAD_S + nodes * (self.LEAD_A_NODE_S + self.LEAD_PER_RUN_AND_NODE_S * runs)
+        return self.LEAD_S + nodes * (self.LEAD_PER_NODE_S + self.LEAD_PER_RUN_AND_NODE_S * runs)

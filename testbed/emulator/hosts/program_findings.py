@@ -1,4 +1,8 @@
-"""The driver's diagnosis of a program, weighed by what only the runner knows about the network."""
+"""Collects the *findings* about an external program: the problems that its driver has detected.
+
+The driver cannot tell a broken program from a lossy network. The runner knows the network, so it
+decides here whether a problem ends the session.
+"""
 
 import sys
 import threading
@@ -15,27 +19,31 @@ _LIBRARIES = {"testbed", "mininet", *sys.stdlib_module_names}
 def split_message(text: str) -> tuple[str, str]:
     """Splits a diagnosis into its sentence and the suggested configuration lines after it, which
     may be empty."""
-    sentence, gap, block = text.partition(":\n\n")
-    return sentence, gap + block
+    sentence, separator, block = text.partition(":\n\n")
+    return sentence, separator + block
 
 
 @dataclass
 class ProgramFindings:
-    """Of one session. They outlive a session that fails."""
+    """The problems of one session's program. They remain available after the session has failed."""
 
     is_impaired: bool = False
     """Whether loss, a rate or a fault could stop a multicast of a working program."""
     is_retry: bool = False
-    """Whether the session only tries if a pipe helps a program that has failed on a terminal."""
+    """Whether this is a second attempt, in which the program writes to a pipe because it failed on
+    a terminal."""
     is_unmatched: bool = False
-    """Whether the program has failed because no line of its output matched."""
+    """Whether the program has failed because no line of its output matched the patterns of its
+    description."""
     error_at_end: str = ""
-    """Why the program cannot work, unless it is still starting. That is known when the session
-    ends."""
-    _caveats: list[str] = field(default_factory=list)
-    _stall: str = ""
+    """The error to raise if no multicast has spread by the end of the session. Until then, the
+    program may just be slow to start."""
+    _notes: list[str] = field(default_factory=list)
+    """The warnings to store with the results."""
+    _stall_note: str = ""
+    """Says that no multicast has reached another host so far; otherwise empty."""
     _thread: int = field(default_factory=threading.get_ident)
-    """The user's thread. In a script, another thread takes the reports."""
+    """The user's thread. In a script, another thread receives the reports."""
 
     def record_report(self, report: Mapping[str, Any]) -> bool:
         """Records a report of the driver's diagnosis. Returns whether the program cannot work, so
@@ -48,11 +56,11 @@ class ProgramFindings:
         elif kind == "unready":
             self.is_unmatched = True
         elif kind == "spread":
-            self._stall, self.error_at_end, self.is_retry = "", "", False
+            self._stall_note, self.error_at_end, self.is_retry = "", "", False
         elif kind == "reachable" and self.error_at_end:
-            self._stall = self.error_at_end = ""
+            self._stall_note = self.error_at_end = ""
         elif kind == "stalled":
-            self._stall = f"no multicast reached another host with {split_message(text)[0]}"
+            self._stall_note = f"no multicast reached another host with {split_message(text)[0]}"
             self.error_at_end = text if report.get("may_start_late") else ""
             if (report["is_certain"] or self.is_retry) and not self.is_impaired:
                 self.is_unmatched = report["packets_arrive"]
@@ -60,12 +68,13 @@ class ProgramFindings:
         return bool(kind == "broken")
 
     def add_caveat(self, text: str) -> None:
-        self._caveats.append(text)
+        """Shows a warning, and keeps it for the results."""
+        self._notes.append(text)
         self._warn(text)
 
     def notes(self) -> list[str]:
         """Returns the findings that a reader of the results must know."""
-        return [*self._caveats, *filter(None, [self._stall])]
+        return [*self._notes, *filter(None, [self._stall_note])]
 
     def _warn(self, text: str) -> None:
         """Issues a warning, attributed to the line of the user's script that is running."""

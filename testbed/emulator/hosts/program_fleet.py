@@ -1,6 +1,7 @@
-"""Programs in place of agents: one process starts the programs of all hosts and reads their output.
+"""Runs an external program on every host in place of the agents.
 
-That process is `testbed.emulator.programs.driver`, which accepts the same orders as a process.
+One process, `testbed.emulator.programs.driver`, starts all programs and reads their output. It
+accepts the same commands as a process of agents.
 """
 
 import json
@@ -15,7 +16,7 @@ from testbed.experiment.programs import catalog
 
 
 class Programs(SharedProcesses):
-    """The `testbed.emulator.hosts.fleet.Fleet` of one program on all hosts."""
+    """A `Fleet` that runs the same external program on all hosts."""
 
     is_silent_between_runs = False
 

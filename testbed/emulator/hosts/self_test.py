@@ -1,8 +1,7 @@
-"""Small trials of everything that a run needs, for `testbed doctor`.
+"""Tests each kernel feature that a run needs, for `testbed doctor`.
 
-They use the same code as runs, so they need the same features of the kernel. Each trial raises an
-exception if the kernel refuses something. They work only inside a lab, which removes everything
-that they make.
+The tests use the same code as real runs. Each raises an exception if the kernel rejects a request.
+They work only inside a lab, which removes everything that they create.
 """
 
 import os
@@ -29,8 +28,8 @@ from topologies import catalog
 
 GRAPH = catalog.build("two_subnets", hosts=2)
 
-PATIENCE_S = 5.0
-"""Seconds for a multicast to one other host. It takes some 0.1 s."""
+TIMEOUT_S = 5.0
+"""The timeout for a multicast to reach one other host. It usually takes about 0.1 s."""
 
 
 def veth() -> None:
@@ -45,25 +44,25 @@ def bridge() -> None:
 
 def router_counters() -> None:
     """Tries to create and read the nftables counters of a router."""
-    _try_rules(routers.table_text(keys=64, port=9), f"table ip {routers.TABLE}")
+    _try_rules(routers.format_table(keys=64, port=9), f"table ip {routers.TABLE}")
     _try_rules(by_run.format_table(keys=64), f"table ip {by_run.TABLE}")
 
 
 def bridge_counters() -> None:
     """Tries to create and read the nftables counters at bridge ports."""
     family = bridge_hooks.detect_family()
-    _try_rules(routers.ports_text(["lo"], family), f"table {family} {routers.TABLE}")
+    _try_rules(routers.format_port_table(["lo"], family), f"table {family} {routers.TABLE}")
 
 
 def faults() -> None:
     """Tries to install the rules for a partition and a loss fault, and to switch a rule."""
-    wrong = [
+    sample_faults = [
         Fault("partition", at_s=0.0, sets=((0,),)),
         Fault("loss", at_s=0.0, nodes="all", loss_ratio=0.5),
     ]
     with Network(GRAPH) as net:
         rules = FaultRules(net, GRAPH)
-        rules.install(wrong, FaultSampler(wrong, GRAPH, 1.0, 1.0).draw(seed=1))
+        rules.install(sample_faults, FaultSampler(sample_faults, GRAPH, 1.0, 1.0).draw(seed=1))
         for on in (True, False):
             rules.switch(0, on)
         rules.close()
@@ -85,15 +84,15 @@ def run() -> None:
     ):
         session.start([order])
         reached: set[int] = set()
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + TIMEOUT_S
         while len(reached) < GRAPH.nodes and time.monotonic() < deadline:
             reached |= {node for _, node in session.infections(0.1)}
         session.stop([1])
-        complaints = session.finish().complaints
+        errors = session.finish().complaints
     if len(reached) < GRAPH.nodes:
-        raise TestbedError(f"a multicast from h1 did not reach h2 within {PATIENCE_S:.0f} s")
-    if complaints:
-        raise TestbedError(complaints[0])
+        raise TestbedError(f"a multicast from h1 did not reach h2 within {TIMEOUT_S:.0f} s")
+    if errors:
+        raise TestbedError(errors[0])
 
 
 def run_command(line: str) -> None:

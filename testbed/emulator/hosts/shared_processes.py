@@ -1,7 +1,8 @@
-"""Runs the agents of a network in one or two processes for each core.
-`agents.runtime.shared_process` is the program of each process.
+"""Runs the agents of a network in one or two processes per CPU core.
 
-Nodes are assigned to the processes in turn, so that each process has a part of every subnet.
+Each process executes `agents.runtime.shared_process`.
+
+Nodes are assigned to the processes round-robin, so that each process has a part of every subnet.
 """
 
 import json
@@ -37,13 +38,14 @@ class DriverProcess:
         with child_end, log.open("ab") as output:
             self.process = subprocess.Popen(
                 command,
-                # The child gets the socket as descriptor 0: select(2) refuses numbers over 1023,
+                # The child gets the socket as descriptor 0: select(2) rejects numbers over 1023,
                 # and we may have more open files.
                 stdin=child_end.fileno(),
                 stdout=output,
                 stderr=output,
-                # Many kernels divide the processors among sessions before they divide them among
-                # processes. In the session of the runner, all processes would get the time of one.
+                # Many kernels divide CPU time among sessions first, and then among their processes.
+                # In the runner's session, all these processes together would get the CPU time of
+                # one.
                 start_new_session=True,
                 **opened_files.make_popen_arguments(),
             )
@@ -91,7 +93,7 @@ class DriverProcess:
             try:
                 self.process.wait(process_exit.POLL_S)
             except subprocess.TimeoutExpired:
-                if timeout.has_expired():  # a protocol does not return
+                if timeout.has_expired():  # a protocol hangs
                     self.process.kill()
         process_exit.kill_group(self.process.pid)
         self._has_exited = True
@@ -103,11 +105,11 @@ class SharedProcesses:
     LEAD_S = 0.1
     """The minimum time between a start command and the start of its runs."""
     LEAD_PER_RUN_AND_NODE_S = 0.00015
-    """The processor time to prepare one run at one node, with a margin."""
+    """The CPU time to prepare one run at one node, with a margin."""
 
     is_silent_between_runs = True
     module = "agents.runtime.shared_process"
-    apart = False
+    has_process_per_node = False
     """Whether each node has a process of its own."""
     paused: Set[int] = frozenset()
     """The paused processes. There are none, because a fault pauses single nodes within a
@@ -131,7 +133,7 @@ class SharedProcesses:
         self._command = launcher.command(self.module)
         self._command += ["--hosts", str(table), "--trace", str(trace), "--number"]
         self._protocols = list(protocols)
-        self._start_drivers(min(per_core * processors(), len(hosts)))
+        self._start_drivers(min(per_core * machine.count_processors(), len(hosts)))
 
     def _start_drivers(self, drivers: int) -> None:
         """Starts this number of processes with `self._command`."""
@@ -197,7 +199,9 @@ class SharedProcesses:
                         driver.nodes.discard(report["node"])
                     if report["is"] == "died":
                         message = report.get("said", "")
-                        death = Death((report["node"],), report["status"], self.apart, message)
+                        death = Death(
+                            (report["node"],), report["status"], self.has_process_per_node, message
+                        )
                         self._deaths.append(death)
                     elif report["node"] is not None:
                         yield report
@@ -213,7 +217,7 @@ class SharedProcesses:
         return deaths
 
     def lead_s(self, nodes: int, runs: int) -> float:
-        parallel_processes = min(len(self._drivers), processors())
+        parallel_processes = min(len(self._drivers), machine.count_processors())
         return self.LEAD_S + nodes / parallel_processes * self.LEAD_PER_RUN_AND_NODE_S * runs
 
     def close(self) -> None:
@@ -231,11 +235,6 @@ class SharedProcesses:
         driver.close()
         self._deaths.append(Death(sorted(driver.nodes), driver.process.returncode))
         self._drivers[index] = self._start_driver()
-
-
-def processors() -> int:
-    """Returns the number of processors that this process may use."""
-    return machine.count_processors()
 
 
 def sleep_briefly() -> None:

@@ -1,4 +1,4 @@
-"""The runner's side of `skipping_process`: one process for all agents, with a clock of its own."""
+"""Controls `skipping_process`, the single process that runs all agents in virtual time."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -12,10 +12,11 @@ OVERTAKEN = VoidReason(
     "the kernel delivered a datagram that had already been counted as lost; this machine needs "
     "clock = real"
 )
+"""The reason to void a run in which the kernel was so slow that the clock overtook a datagram."""
 
 
 class SkippingFleet(SharedProcesses):
-    """A fleet whose clock starts at 0, and moves only during a skip."""
+    """A fleet whose clock starts at 0, and advances only on a `Skip` command."""
 
     module = "testbed.emulator.hosts.skipping_process"
 
@@ -28,7 +29,7 @@ class SkippingFleet(SharedProcesses):
         self.last_message_ns = 0
         """When a node last sent or received a message."""
         self.failure = ""
-        """Why the clock could not go on, until the caller clears this."""
+        """The error that stopped the clock, or "". The caller clears it."""
 
     def lead_s(self, nodes: int, runs: int) -> float:
         return 0.0

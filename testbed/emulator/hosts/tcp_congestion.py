@@ -1,8 +1,8 @@
-"""Chooses the TCP congestion control of all hosts, which would otherwise be the machine's.
+"""Sets the TCP congestion control of all hosts, which otherwise use the machine's default.
 
 The sysctl of a namespace takes only the names in the machine's `tcp_allowed_congestion_control`.
 Any other name becomes an attribute of each route, as with `ip route change ... congctl cubic`. That
-is the second choice, because a route also overrides what a program chooses before it connects.
+is only the fallback, because a route also overrides what a program chooses before it connects.
 """
 
 from errno import EINVAL
@@ -16,7 +16,7 @@ from testbed.errors import TestbedError, UsageError
 from topologies.graph import Graph
 
 _AVAILABLE = Path("/proc/sys/net/ipv4/tcp_available_congestion_control")
-_EVERYWHERE = rtnetlink.Prefix("0.0.0.0/0")
+_DEFAULT_ROUTE = rtnetlink.Prefix("0.0.0.0/0")
 _LOOPBACK = rtnetlink.Address("127.0.0.1")
 
 
@@ -43,7 +43,9 @@ def set_on_local_routes(net: Network, name: str) -> None:
 
 def set_on_routes(net: Network, graph: Graph, name: str) -> None:
     for subnet in graph.subnets:
-        gateways: dict[rtnetlink.Prefix, rtnetlink.Address | None] = {_EVERYWHERE: subnet.gateway}
+        gateways: dict[rtnetlink.Prefix, rtnetlink.Address | None] = {
+            _DEFAULT_ROUTE: subnet.gateway
+        }
         if graph.lan == "switched":
             gateways[subnet.prefix] = None
         for host in (net[each.name] for each in graph.hosts_of(subnet.name)):

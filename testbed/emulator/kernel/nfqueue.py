@@ -1,5 +1,4 @@
-"""Queues through which the kernel hands packets to a process: the rules, the packets and the
-verdicts.
+"""Uses netfilter queues, through which the kernel passes packets to a process for a verdict.
 
 Source: linux/netfilter/nf_tables.h, nfnetlink_queue.h, xt_NFQUEUE.h. This module writes the rules
 itself. Some kernels lack the `queue` of nftables and have only the target of iptables. The program
@@ -124,7 +123,7 @@ class Queued(NamedTuple):
     device: str
 
 
-class Packet(NamedTuple):
+class QueuedPacket(NamedTuple):
     """A packet that waits in the kernel for a verdict."""
 
     id: bytes
@@ -420,7 +419,7 @@ def _configure(queue: socket.socket, number: int, body: bytes) -> None:
             return
 
 
-def parse(message: bytes) -> Packet | None:
+def parse(message: bytes) -> QueuedPacket | None:
     """Returns the packet in a message of a queue's socket; None if the message has none."""
     if message[_KIND] != _PACKET_KIND:
         return None
@@ -431,7 +430,7 @@ def parse(message: bytes) -> Packet | None:
     seconds, micros = _STAMP.unpack(stamp) if stamp else (0, 0)
     came_ns = seconds * 1_000_000_000 + micros * 1_000
     data = fields.get(_NFQA_PAYLOAD, b"")
-    return Packet(id, hook, int.from_bytes(device, "big"), data, came_ns, _NFQA_UID in fields)
+    return QueuedPacket(id, hook, int.from_bytes(device, "big"), data, came_ns, _NFQA_UID in fields)
 
 
 def pack_verdict(number: int, id: bytes, accept: bool, ticket: int = 0) -> bytes:

@@ -1,4 +1,4 @@
-"""The ports on which a network namespace takes datagrams or connections, from /proc/PID/net."""
+"""Lists the listening UDP and TCP ports of a network namespace, from /proc/PID/net."""
 
 import struct
 from ipaddress import ip_address

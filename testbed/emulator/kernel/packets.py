@@ -1,4 +1,4 @@
-"""Damages IP packets (version 4), and cuts them into fragments."""
+"""Corrupts and fragments IPv4 packets."""
 
 import struct
 from collections.abc import Iterator

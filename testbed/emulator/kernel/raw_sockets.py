@@ -1,4 +1,4 @@
-"""Sockets that take whole Ethernet frames from a device and send them through one.
+"""Raw sockets that receive and send whole Ethernet frames on a device.
 
 Source: packet(7), linux/if_packet.h, linux/virtio_net.h. Hosts of one machine leave the checksum of
 a packet to the network card, which they do not have. So each frame begins with a header of 10 bytes

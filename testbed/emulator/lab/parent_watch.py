@@ -1,4 +1,4 @@
-"""Finds the processes with which a command must end.
+"""Finds the ancestor processes whose exit must also end a command.
 
 If `make`, `sudo` or `sh -c` started a run and is killed, the run must end too, although the kernel
 does not report that. A run from an interactive shell, or one in the background with nohup or `&`,

@@ -1,4 +1,4 @@
-"""Carries calls out of a lab: its warnings, its progress, and in a notebook its printed text.
+"""Forwards a lab's warnings and progress, and in a notebook its output, to the calling process.
 
 A notebook's kernel shows text through threads and TCP sockets. A lab has neither of them.
 """

@@ -1,4 +1,4 @@
-"""The part of a lab in the calling command: a loop that waits for the lab to end.
+"""Supervises a lab from the calling command, and waits for it to end.
 
 It forks the lab (testbed.emulator.lab.init_process), writes its user and group maps, which
 only a process outside may do, forwards signals, watches the command's ancestors, and returns when

@@ -1,4 +1,4 @@
-"""Passes the loss of the carrier through cables.
+"""Propagates a loss of carrier from one end of an impaired link to the other.
 
 If one end of a veth pair is set down, the other end loses its carrier. Fast failover, bonds and
 routing daemons rely on that. A cable has two pairs, so a thread sets the cable's far device down

@@ -1,4 +1,4 @@
-"""This package's classes in place of those of Mininet's that fail, or do nothing, on many machines.
+"""Substitutes this package's classes for those of Mininet that fail or do nothing on many machines.
 
 `from mininet.link import TCLink` is in every script. `Network` looks up here which class to use.
 """

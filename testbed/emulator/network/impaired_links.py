@@ -1,4 +1,5 @@
-"""The middle of a link that can lose and delay packets, in both directions.
+"""Implements a *cable*: the middle part of a link, which loses and delays packets in both
+directions.
 
 A cable is a network namespace of its own, between the two interfaces of a link. The interfaces
 themselves stay free for a limit of the bandwidth, and packets look the same at both ends, whichever

@@ -1,4 +1,4 @@
-"""Mininet's NAT, by nftables: hosts reach what the machine reaches, with its address.
+"""Implements Mininet's NAT with nftables, so that hosts reach outside networks through the machine.
 
 Mininet's own needs iptables, writes into /etc/network/interfaces and restarts the network manager.
 This one changes nothing but the forwarding of the namespace it is in, and restores that. In a lab

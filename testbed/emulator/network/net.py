@@ -1,4 +1,4 @@
-"""A Mininet network of routers and subnets, which is built and removed in bulk for speed.
+"""Builds and removes a Mininet network of routers and subnets, in bulk for speed.
 
 `Network(graph)` is a `mininet.net.Mininet`: its hosts are in `net.hosts`, its routers in
 `net.routers`, and programs for Mininet networks work on it. `Network(topo=...)` and
@@ -69,7 +69,7 @@ class Network(mininet.net.Mininet):
         """Whether live gossip has already reported the unplanned packet loss of the links."""
         self.built: bool
         self.routers: list[Any] = []
-        self._addressed: set[str] = set()
+        self._hosts_with_ip: set[str] = set()
         defaults = {"host": Host, "switch": Bridge, "link": Link, "intf": Intf, "controller": None}
         with _skip_mininet_init():
             super().__init__(**{**defaults, **params})
@@ -92,30 +92,33 @@ class Network(mininet.net.Mininet):
     def _build(self, graph: Graph) -> None:
         _raise_descriptor_limit(len(graph.hosts) + len(graph.routers))
         if self._shaped:
-            shaping.choose(graph)  # raises its errors before there is a network
+            shaping.choose(graph)  # fails early if no backend supports the impairments
         self._wrap_built_network(bulk_build.make(graph, self._ipv6), graph)
         self.built = True
         if self._shaped:
             self.shaping = shaping.apply(self, graph)
 
-    def _wrap_built_network(self, world: bulk_build.BuiltNetwork, graph: Graph) -> None:
+    def _wrap_built_network(self, built_network: bulk_build.BuiltNetwork, graph: Graph) -> None:
         """Creates Mininet's objects for the nodes and links that exist in the kernel."""
         ports: dict[str, int] = {}
         for router in graph.routers:
-            node = Router(router.name, netns=world.namespaces[router.name])
+            node = Router(router.name, netns=built_network.namespaces[router.name])
             self.routers.append(node)
             self.nameToNode[router.name] = node
         for host in graph.hosts:
             node = Host(
-                host.name, netns=world.namespaces[host.name], ip=str(host.address), mac=host.mac
+                host.name,
+                netns=built_network.namespaces[host.name],
+                ip=str(host.address),
+                mac=host.mac,
             )
             self.hosts.append(node)
             self.nameToNode[host.name] = node
-        for name in world.namespaces:
+        for name in built_network.namespaces:
             self.nameToNode[name]._as_built = True
-        for end in world.bridges:
+        for end in built_network.bridges:
             _copy_address(Intf.existing(*self._allocate_port(end, ports), None), end)
-        for wire in world.wires:
+        for wire in built_network.wires:
             link = Link.existing([(*self._allocate_port(end, ports), end.setup) for end in wire])
             for intf, end in zip((link.intf1, link.intf2), wire, strict=True):
                 _copy_address(intf, end)
@@ -133,7 +136,7 @@ class Network(mininet.net.Mininet):
         """Adds a host as Mininet does, with the testbed's replacement for its class if there is
         one."""
         if "ip" in params:
-            self._addressed.add(name)
+            self._hosts_with_ip.add(name)
         return super().addHost(name, class_overrides.resolve_class(cls or self.host), **params)
 
     def addRouter(self, name: str, cls: Any = None, **params: Any) -> Any:
@@ -160,7 +163,7 @@ class Network(mininet.net.Mininet):
         if self.routers:
             for router in self.routers:
                 router.configDefault()
-            addressing.configure(self, self._addressed)
+            addressing.configure(self, self._hosts_with_ip)
         super().configHosts()
 
     def addLink(
@@ -180,7 +183,7 @@ class Network(mininet.net.Mininet):
             cls or self.link, {"intf": self.intf, **params}
         )
         link = super().addLink(node1, node2, port1, port2, cls, **params)
-        if isinstance(link, Link) and not link.made:  # a derived class left out Link.__init__
+        if isinstance(link, Link) and not link.made:  # a subclass did not call Link.__init__
             link.made = True
             link.settle()
         if not (isinstance(link, Link) and link.fast):
@@ -193,7 +196,8 @@ class Network(mininet.net.Mininet):
         a `Bridge` needs none."""
         controller = controller or self.controller or NullController
         added = super().addController(name, controller, **params)
-        # Mininet calls its default controller c0. A router of that name keeps it, as a host does.
+        # Mininet calls its default controller c0. If a router has that name too, the name still
+        # refers to the router.
         self.nameToNode.update({each.name: each for each in self.routers if each.name == name})
         return added
 
@@ -203,8 +207,8 @@ class Network(mininet.net.Mininet):
         From then on `testbed attach` finds its hosts and routers.
         """
         super().start()
-        ours = [node for node in (*self.hosts, *self.routers) if isinstance(node, Node)]
-        for node in ours:
+        own_nodes = [node for node in (*self.hosts, *self.routers) if isinstance(node, Node)]
+        for node in own_nodes:
             if node.add_waiting_route():
                 warn(
                     f"{node}: cannot add the default route {node.waiting_route}: the gateway is "
@@ -215,24 +219,24 @@ class Network(mininet.net.Mininet):
         for router in self.routers:
             if isinstance(router, OSPFRouter):
                 router.wait_for_routes()
-        addresses = {node.name: node.IP() for node in ours if node.intfs}
-        attach.register({node.name: node.netns for node in ours}, addresses)
+        addresses = {node.name: node.IP() for node in own_nodes if node.intfs}
+        attach.register({node.name: node.netns for node in own_nodes}, addresses)
 
     def stop(self) -> None:
         """Removes everything, and returns when the kernel has finished. Then raises ShapingError
         if links have lost packets because the machine could not keep up."""
         attach.register({})
-        complaints = []
+        errors = []
         if self.shaping is not None:
-            complaints = self.shaping.list_errors()
+            errors = self.shaping.list_errors()
             self.shaping.close()
         nodes = [*self.hosts, *self.switches, *self.routers]
         with teardown.wait_for_teardown(nodes), stopping.ending_together():
             super().stop()
             for router in self.routers:
                 router.terminate()
-        if complaints := [*complaints, *take_link_errors()]:
-            self._report_unplanned_loss("; ".join(complaints))
+        if errors := [*errors, *take_link_errors()]:
+            self._report_unplanned_loss("; ".join(errors))
 
     def _report_unplanned_loss(self, message: str) -> None:
         if not (self._has_void_runs or sys.exception()):
@@ -305,7 +309,7 @@ class Network(mininet.net.Mininet):
 
 @contextmanager
 def _skip_mininet_init() -> Iterator[None]:
-    """Keeps Mininet from raising limits of the whole machine, and from insisting on uid 0."""
+    """Keeps Mininet from raising system-wide limits, and from requiring root."""
     before = mininet.net.Mininet.inited
     mininet.net.Mininet.inited = True
     try:

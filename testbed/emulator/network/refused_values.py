@@ -1,4 +1,5 @@
-"""Values that `ifconfig` or `ip` would refuse, and without which a network still works.
+"""Handles interface settings that `ifconfig` or `ip` would reject, but that a network does not
+need.
 
 Mininet goes on without a word, so working scripts have such values.
 """

@@ -1,4 +1,4 @@
-"""Mininet's TCLink and TCIntf, whose options hold on every kernel.
+"""Implements Mininet's TCLink and TCIntf so that their options work on every kernel.
 
 Each interface limits, loses and delays what it sends. The bandwidth is limited by `tc`, with
 Mininet's own commands. Loss, delay and jitter are those of the link's cable, so they need no

@@ -1,4 +1,4 @@
-"""Proposes the lines that give a description the key `base_port`, for its user to paste."""
+"""Suggests the lines that add `base_port` to a program's description, for the user to paste."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""Why no multicast of a program reaches another host, judged by its sockets, packets and lines.
+"""Explains why a program's multicasts reach no other host, from its sockets, packets and output.
 
 Loss, a fault or a slow protocol can have the same effect, and that is a result. So each cause says
 how sure it is.
@@ -20,7 +20,7 @@ from testbed.emulator.programs.output_parser import (
     find_nearest_line,
     make_printable,
 )
-from testbed.emulator.programs.packet_watch import Packet
+from testbed.emulator.programs.packet_watch import SampledPacket
 from testbed.experiment.programs.plain_text import find_matches
 
 SAMPLE = 8
@@ -76,10 +76,10 @@ class Evidence:
         self._to_itself = ""
         """Says which host has sent to the program's port on loopback, unless a client may have."""
         self._open: set[tuple[int, int]] = set()
-        self._strays: dict[tuple[str, int, str], tuple[HostProgram, Packet]] = {}
+        self._strays: dict[tuple[str, int, str], tuple[HostProgram, SampledPacket]] = {}
         """By destination, the last packet that no other host took, after its sender."""
 
-    def record_packet(self, number: int, packet: Packet, id: str) -> None:
+    def record_packet(self, number: int, packet: SampledPacket, id: str) -> None:
         """Records a packet that has arrived at the host `number`. `id` is the id of the awaited
         multicast, or ""."""
         node = self._nodes[number]
@@ -115,7 +115,7 @@ class Evidence:
     def _has_client(self) -> bool:
         return bool(self._program.multicast or self._program.ask)
 
-    def _is_accepted(self, node: HostProgram, packet: Packet) -> bool:
+    def _is_accepted(self, node: HostProgram, packet: SampledPacket) -> bool:
         if packet.protocol == "tcp":
             return packet.is_connected
         if (node.number, packet.port) not in self._open and _is_listening(node, packet):
@@ -187,7 +187,7 @@ class Evidence:
         return Cause(f"{text}; {remedy}", certainty, f":\n{lines}")
 
     def _diagnose_stray(
-        self, sender: HostProgram, packet: Packet, has_id: bool, *, is_awaited: bool
+        self, sender: HostProgram, packet: SampledPacket, has_id: bool, *, is_awaited: bool
     ) -> Iterator[Cause]:
         """Yields the reason, if one is found, why no other host accepted a packet. `is_awaited`
         says whether a source has got the command to multicast, and `has_id` whether the packet has
@@ -222,7 +222,7 @@ class Evidence:
         sends: str,
         sender: HostProgram,
         target: HostProgram | None,
-        packet: Packet,
+        packet: SampledPacket,
         has_id: bool,
         certain: Certainty,
     ) -> Iterator[Cause]:
@@ -242,7 +242,7 @@ class Evidence:
             text = f"{sends}, which is {sender.name} itself, and no other host received the message"
             yield Cause(f"{text}; {ADVERTISE}", Certainty.LIKELY)
 
-    def _explain_closed_port(self, target: HostProgram, packet: Packet) -> str:
+    def _explain_closed_port(self, target: HostProgram, packet: SampledPacket) -> str:
         """Says why no socket of a host takes a packet, and what to do."""
         same = [each for each, port in target.sockets(packet.protocol) if port == packet.port]
         if same:
@@ -265,7 +265,7 @@ class Evidence:
         return is_waiting or not is_awaited
 
     def _diagnose_sending_to_itself(
-        self, sends: str, sender: HostProgram, packet: Packet, certainty: Certainty
+        self, sends: str, sender: HostProgram, packet: SampledPacket, certainty: Certainty
     ) -> Cause:
         """Returns the cause for a host whose packets all stay there. `sends` describes one."""
         text = f"{sends}, which is {sender.name} itself, and nothing to other hosts"
@@ -355,7 +355,7 @@ def _is_loopback(address: str) -> bool:
     return ip_address(address).is_loopback
 
 
-def _is_listening(node: HostProgram, packet: Packet) -> bool:
+def _is_listening(node: HostProgram, packet: SampledPacket) -> bool:
     fitting = {(each, packet.port) for each in (packet.address, *open_ports.WILDCARDS)}
     return not fitting.isdisjoint(node.sockets(packet.protocol))
 

@@ -1,4 +1,4 @@
-"""Runs commands on hosts beside their programs: to multicast, to join, to ask, and for good."""
+"""Runs extra commands on a program's host: to multicast, join or poll, and long-running helpers."""
 
 import os
 import signal

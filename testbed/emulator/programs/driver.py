@@ -32,7 +32,7 @@ from typing import Any
 
 from agents.address_table import AddressTable
 from agents.parts.membership_notes import FAILED, JOINED
-from agents.runtime.shared_process import ask_for_short_turns
+from agents.runtime.shared_process import request_short_time_slices
 from agents.runtime.shared_trace import SUFFIX, SharedTrace
 from testbed import process_exit
 from testbed.emulator.programs import host_sandbox, resource_usage
@@ -447,7 +447,7 @@ def main(arguments: list[str]) -> int:
     (options.control / "resolv.conf").write_text("")
     make_node: Callable[..., HostProgram] = HostProgram
     if program.speaks:
-        ask_for_short_turns()  # each message passes through this process twice
+        request_short_time_slices()  # each message passes through this process twice
         overlay_name = str(program.options[description.NEIGHBOURS])
         make_node = partial(
             MaelstromNode, Cluster(addresses, program.ports[0], program.wires, overlay_name)

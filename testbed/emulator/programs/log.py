@@ -1,4 +1,4 @@
-"""The file with all that the program of one host has said."""
+"""Writes the output of one host's program to a log file."""
 
 from pathlib import Path
 

@@ -1,4 +1,5 @@
-"""Speaks with a node that was written for Maelstrom, and carries its messages over the network.
+"""Drives a node that uses the protocol of Jepsen's Maelstrom, and sends its messages over the
+network.
 
 Such a node reads and writes JSON, one message a line, and leaves the network to the program that
 started it. Here that is the driver. It gives the node `init` and `topology`, turns each multicast

@@ -1,4 +1,4 @@
-"""Which node owns which port, if all nodes believe that they share one machine.
+"""Assigns ports to the nodes of a program that expects all nodes to run on one machine.
 
 With `base_port` in its description, node n of a program listens on `base_port` + n. Each node also
 gets a block of the ephemeral ports, from which the kernel numbers a socket that is bound to no

@@ -20,7 +20,7 @@ _UNREACHABLE, _TIME_EXCEEDED = 3, 11
 _NO_NETWORK, _NO_HOST = 0, 1
 
 
-class Packet(NamedTuple):
+class SampledPacket(NamedTuple):
     sender: str
     address: str
     port: int
@@ -53,7 +53,7 @@ class PacketWatch:
                 self._sockets[raw.fileno()] = node, raw
                 self._epoll.register(raw, EPOLLIN)
 
-    def sample(self) -> Iterator[tuple[int, Packet]]:
+    def sample(self) -> Iterator[tuple[int, SampledPacket]]:
         """Yields some newly captured packets, each as (receiving host, packet)."""
         for descriptor, _ in self._epoll.poll(0, SOCKETS):
             node, raw = self._sockets[descriptor]
@@ -69,14 +69,16 @@ class PacketWatch:
             raw.close()
 
 
-def _parse_packet(data: bytes, is_returned: bool = False) -> Packet | None:
+def _parse_packet(data: bytes, is_returned: bool = False) -> SampledPacket | None:
     first, number, sender, address = struct.unpack_from("!B8xB2x4s4s", data)
     body = data[(first & 0x0F) * 4 :]
     kind, code, port = struct.unpack_from("!BBH", body)
     if number not in PROTOCOLS:
         lost = kind == _TIME_EXCEEDED or (kind == _UNREACHABLE and code in (_NO_NETWORK, _NO_HOST))
         return _parse_packet(body[8:], True) if lost and not is_returned else None
-    packet = Packet(socket.inet_ntoa(sender), socket.inet_ntoa(address), port, PROTOCOLS[number])
+    packet = SampledPacket(
+        socket.inet_ntoa(sender), socket.inet_ntoa(address), port, PROTOCOLS[number]
+    )
     packet = packet._replace(sender_port=int.from_bytes(body[:2]))
     if is_returned or packet.protocol == "udp":
         return packet._replace(data=body, is_returned=is_returned)

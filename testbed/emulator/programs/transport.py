@@ -1,4 +1,4 @@
-"""Carries messages between the nodes that the driver speaks for: as datagrams, or over TCP.
+"""Carries the messages of Maelstrom nodes between hosts, over UDP or TCP.
 
 A message is one line of text. Both kinds are made in the network namespace of the node's host.
 `fileno` is readable when `receive` has something to do.

@@ -1,4 +1,4 @@
-"""Finds the addresses that a user has chosen, and with which hosts could not reach each other.
+"""Detects user-chosen addresses with which hosts could not reach each other.
 
 An address that the kernel cannot use is an error. Any other choice gets a warning, because a script
 may repair it later with its own routes, NAT or proxy ARP.

@@ -1,4 +1,5 @@
-"""Linux drops the routes and ARP entries of an interface that goes down or loses its address.
+"""Handles the routes and ARP entries that Linux drops when an interface goes down or loses its
+address.
 
 Static ARP is restored when the interface returns. A script's own routes are only named: Mininet
 loses them too, so scripts add them again, or rely on a route with a higher metric.

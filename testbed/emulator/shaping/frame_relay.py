@@ -1,4 +1,4 @@
-"""The userspace queue for cables: a process passes whole frames from one end to the other.
+"""Impairs a cable in userspace: a process relays whole frames from one end to the other.
 
 A cable is a namespace of its own in the middle of a link, with the devices "1" and "2". The kernel
 passes frames between them by a bridge, where nftables can lose them. This backend takes its place.

@@ -1,4 +1,4 @@
-"""The links of a network with `clock = "skip"`: the kernel drops datagrams by their tickets.
+"""Applies loss in virtual time: the kernel drops each datagram by a hash of a number in its header.
 
 It delays nothing. `testbed.emulator.hosts.skipping_process` holds each datagram for its delay.
 """

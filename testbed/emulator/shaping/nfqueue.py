@@ -1,4 +1,4 @@
-"""Supports every impairment, by netfilter's queues: the kernel asks a process about each packet.
+"""Applies any impairment through netfilter queues, in which a process decides about each packet.
 
 This is for kernels without sch_netem. It needs no root, since queues and rules belong to the lab's
 namespaces. `topologies.links.link_model` draws the random numbers, with the same seeds and names as

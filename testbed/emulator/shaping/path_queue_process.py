@@ -48,7 +48,7 @@ LOST_MARK = nfqueue.MARK + 1
 """The mark of a packet that its receiver's link loses. A rule drops the packet there."""
 
 
-class Link:
+class PathLink:
     """One direction of one link. `name` is that of its random source in the simulator."""
 
     __slots__ = ("delay_ns", "lost", "lost_udp", "model", "passed")
@@ -68,9 +68,9 @@ class Endpoint(NamedTuple):
     """Whether its packets wait for its own link before the routers count them."""
     router: str | int
     """Its router or, in a network with static paths, its place in `Graph.sender_groups`."""
-    send: Link
-    receive: Link
-    routes: dict[str | int, tuple[Link, ...]]
+    send: PathLink
+    receive: PathLink
+    routes: dict[str | int, tuple[PathLink, ...]]
     """The links between routers that lead to the host, by the sender's `router`. They are filled
     in on first use, and shared by all hosts with the same routes."""
 
@@ -92,8 +92,8 @@ class Paths(Lateness):
         lossless = {each: replace(each, loss_ratio=0.0) for each in {*earlier.values()}}
         impairments = {name: lossless[each] for name, each in earlier.items()}
         impairments |= {host.name: host.receive for host in graph.hosts}
-        self.links = {name: Link(name, each, seed) for name, each in impairments.items()}
-        routes: defaultdict[int, dict[str | int, tuple[Link, ...]]] = defaultdict(dict)
+        self.links = {name: PathLink(name, each, seed) for name, each in impairments.items()}
+        routes: defaultdict[int, dict[str | int, tuple[PathLink, ...]]] = defaultdict(dict)
         throttled = find_throttled_subnets(graph)
         self.hosts = {
             host.address.packed: Endpoint(
@@ -106,7 +106,7 @@ class Paths(Lateness):
             )
             for host in graph.hosts
         }
-        self.waiting: list[tuple[int, int, Link | None, Iterator[Link], nfqueue.Held]] = []
+        self.waiting: list[tuple[int, int, PathLink | None, Iterator[PathLink], nfqueue.Held]] = []
         """A heap: when a packet reaches a link, a serial number, the link (None: its release), the
         links after it, and the packet."""
         self.serials = count()
@@ -135,7 +135,9 @@ class Paths(Lateness):
             route = (sender.send, *route)
         self._schedule_next_step(sent_ns, iter((*route, receiver.receive)), packet)
 
-    def _schedule_next_step(self, at_ns: int, links: Iterator[Link], packet: nfqueue.Held) -> None:
+    def _schedule_next_step(
+        self, at_ns: int, links: Iterator[PathLink], packet: nfqueue.Held
+    ) -> None:
         """Moves a packet over the links with constant delays, and queues it for the next link with
         a model or for its release. A model must meet its packets in the order of time."""
         for link in links:

@@ -68,7 +68,7 @@ _SIOCGIFMTU = 0x8921
 libc = ctypes.CDLL(None, use_errno=True)
 
 
-class Link:
+class QueuedLink:
     """One direction of one link: its model, the socket for its copies, and its counts."""
 
     def __init__(
@@ -93,7 +93,7 @@ class Link:
         )
         self._spared = 0
 
-    def is_looped(self, packet: nfqueue.Packet) -> bool:
+    def is_looped(self, packet: nfqueue.QueuedPacket) -> bool:
         """Returns whether a packet is the sender's own copy of a broadcast or multicast. That copy
         passes the outgoing hook, but not the link. Unlike the original, it has no socket
         (ip_mc_output)."""
@@ -156,7 +156,7 @@ class Link:
         self.copies.send(frame + payload)
 
 
-class Relayed(Link):
+class Relayed(QueuedLink):
     """One direction of a cable: whole frames arrive at one end, and are sent from the other."""
 
     def __init__(
@@ -185,9 +185,9 @@ class QueuedNamespace:
 
     def __init__(self, queue: socket.socket) -> None:
         self.queue = queue
-        self.links: dict[tuple[int, int], Link] = {}
-        self.ways: dict[str, Link] = {}
-        self.tickets: list[Link | None] = [None]
+        self.links: dict[tuple[int, int], QueuedLink] = {}
+        self.ways: dict[str, QueuedLink] = {}
+        self.tickets: list[QueuedLink | None] = [None]
         """The links, by half of their ticket. Tickets 0 and 1 are not used."""
         self.verdicts: list[bytes] = []
 
@@ -226,7 +226,7 @@ class Queues(Lateness):
         self.poller = select.epoll()
         self.by_descriptor: dict[int, QueuedNamespace] = {}
         self.relayed: dict[int, Relayed] = {}
-        self.waiting: list[tuple[int, int, Link, bool, bytes, bytes | None]] = []
+        self.waiting: list[tuple[int, int, QueuedLink, bool, bytes, bytes | None]] = []
         """release_ns, serial, link, whether it is UDP, and the kernel's id of the packet, or
         the bytes of one that is sent anew"""
         self.serials = count()
@@ -251,7 +251,7 @@ class Queues(Lateness):
             else:
                 self.meet(link, packet)
 
-    def meet(self, link: Link, packet: nfqueue.Packet) -> None:
+    def meet(self, link: QueuedLink, packet: nfqueue.QueuedPacket) -> None:
         """Applies a link's model to a queued packet: drops, delays, copies or corrupts it."""
         came_ns, now_ns = convert_arrival_time(
             packet.came_ns
@@ -309,7 +309,13 @@ class Queues(Lateness):
                     self.hold(link, copy.release_ns, now_ns, False, b"", frame)
 
     def hold(
-        self, link: Link, release_ns: int, now_ns: int, udp: bool, id: bytes, payload: bytes | None
+        self,
+        link: QueuedLink,
+        release_ns: int,
+        now_ns: int,
+        udp: bool,
+        id: bytes,
+        payload: bytes | None,
     ) -> None:
         """Holds a packet until `release_ns`, or releases it at once if that time has come. `id`
         names a packet in the kernel's queue; without one, `payload` is sent anew."""
@@ -335,7 +341,7 @@ class Queues(Lateness):
             touched.add(link.node)
         return touched
 
-    def release(self, link: Link, udp: bool, id: bytes, payload: bytes | None) -> None:
+    def release(self, link: QueuedLink, udp: bool, id: bytes, payload: bytes | None) -> None:
         link.counts["passed"] += 1
         if id:
             verdict = nfqueue.pack_verdict(0, id, True, ticket=link.ticket + udp)
@@ -354,7 +360,7 @@ class Queues(Lateness):
             link.counts["passed"] -= 1
             link.note("stranded", bool(ticket % 2))
 
-    def _count_held_bytes(self, link: Link) -> int:
+    def _count_held_bytes(self, link: QueuedLink) -> int:
         if not (link.held and isinstance(link, Relayed)):
             return 0
         frames = (frame for _, _, owner, _, _, frame in self.waiting if owner is link and frame)
@@ -373,7 +379,7 @@ class Queues(Lateness):
                 self.by_descriptor[queue.fileno()] = node
                 self.poller.register(queue, select.EPOLLIN)
             for about in order["links"]:
-                link = Link(node, about, order["seed"], descriptors)
+                link = QueuedLink(node, about, order["seed"], descriptors)
                 node.links[about["hook"], about["device"]] = link
                 node.ways[about["way"]] = link
         elif order["do"] == "relay":
@@ -434,7 +440,7 @@ def convert_arrival_time(stamp_ns: int) -> tuple[int, int]:
     return now_ns - max(0, wall_ns - stamp_ns), now_ns
 
 
-def as_dict(link: Link) -> dict[str, Any]:
+def as_dict(link: QueuedLink) -> dict[str, Any]:
     """Returns the fields of a link's impairment."""
     impairment = link.medium.impairment
     return {name: getattr(impairment, name) for name in impairment.__slots__}

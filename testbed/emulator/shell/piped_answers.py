@@ -1,4 +1,4 @@
-"""The answers to a script's `input()`, from the command's standard input.
+"""Reads the answers to a script's `input()` calls from the command's standard input.
 
 A script runs several times while it is read. So the answers are taken once, and given to each run.
 """

@@ -1,4 +1,4 @@
-"""The time limit of a script that is being read.
+"""Limits how long a script may wait while its network is being read.
 
 It counts the time for which the script waits: in `time.sleep`, for a long program such as iperf,
 or while nothing in the lab runs. Short commands do not count, because a busy machine stretches

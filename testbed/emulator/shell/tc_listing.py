@@ -1,4 +1,4 @@
-"""Puts netem queues that a cable stands for into the output of `tc qdisc show`, as text or JSON.
+"""Adds the emulated netem queues of links to the output of `tc qdisc show`, as text or JSON.
 
 The format is that of iproute2 6.1 (tc/q_netem.c). Left out: the counters of classes, the `seed`
 that later versions print, and the rounding of some backlogs to `Kb`.

@@ -5,7 +5,7 @@ is *quiet* if no agent has anything left to send, and every message in flight ha
 arrive.
 """
 
-from agents.runtime.activity import SPACING_NS
+from agents.runtime.activity import MIN_REPORT_INTERVAL_NS
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.backend import has_rates
@@ -31,7 +31,9 @@ class EndDetector:
         )
         # The last message may be delayed by the network, by a late agent (at most `MAX_LATE_SHARE`
         # of a round, or the run is void), and by the interval between an agent's reports.
-        self._required_silence_ns = (max_delay_s + MAX_LATE_SHARE * round_s) * 1e9 + 2 * SPACING_NS
+        self._required_silence_ns = (
+            max_delay_s + MAX_LATE_SHARE * round_s
+        ) * 1e9 + 2 * MIN_REPORT_INTERVAL_NS
         """How long no agent may report any activity before a run counts as quiet."""
         self._last_queued_ns = 0
         """The last time at which a packet was seen in the queue of a link."""

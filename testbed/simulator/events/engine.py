@@ -45,7 +45,7 @@ from agents.api import (
 )
 from agents.registry import Plugin
 from agents.runtime import endless, error_location, protocol_run
-from agents.runtime.protocol_run import EVERYBODYS, ProtocolError
+from agents.runtime.protocol_run import SHARED_MULTICAST_ID, ProtocolError
 from agents.wire import Reason
 from testbed.errors import TestbedError
 from testbed.experiment.plan.void_reasons import FAILED, VoidReason
@@ -81,7 +81,7 @@ from testbed.simulator.events.unicast_paths import Network, Paths
 if TYPE_CHECKING:
     from testbed.simulator.events.meter import Meter
 
-_SINGLE_MULTICAST = {EVERYBODYS}
+_SINGLE_MULTICAST = {SHARED_MULTICAST_ID}
 """The value of `node.settled` once a node has delivered the only multicast of a run, or declared it
 lost. All nodes share this set."""
 
@@ -658,8 +658,8 @@ class Simulation:
                     protocol.on_stored(key, value)
             actions = [*protocol.on_start(now)]
             if not node.life and self._schedule.is_held_by_all:
-                payload = self._schedule.make_payload(0, EVERYBODYS.origin)
-                actions += protocol.hold(EVERYBODYS, payload, now)
+                payload = self._schedule.make_payload(0, SHARED_MULTICAST_ID.origin)
+                actions += protocol.hold(SHARED_MULTICAST_ID, payload, now)
             elif not node.life and self._schedule.sends_at_start(node.me):
                 actions += self._begin_multicast(node)
             self._perform_actions(node, actions)

@@ -1,4 +1,5 @@
-"""Links that lose and delay the same datagrams as those of hosts with `clock = "skip"`."""
+"""Links that lose and delay the same datagrams as an emulation in virtual time (`clock =
+"skip"`)."""
 
 from collections.abc import Iterator
 from typing import cast

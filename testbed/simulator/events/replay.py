@@ -1,4 +1,4 @@
-"""Simulates a run on hosts again, with its seed and the datagrams that its links lost.
+"""Replays an emulated run in the simulator, with its seed and the datagrams that its links lost.
 
 Nodes then draw the same phases and targets as on hosts, so they are infected at the same times. The
 exception is a race: a datagram arrives just before the receiver's round here, and just after it on

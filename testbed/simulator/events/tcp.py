@@ -59,7 +59,7 @@ class Stream:
 
 
 @dataclass(slots=True)
-class Packet:
+class TcpPacket:
     source: NodeId
     target: NodeId
     kind: int
@@ -178,7 +178,7 @@ class TcpTransport(DatagramTransport):
 
     def _send_segment(self, now_ns: int, stream: Stream, segment: Segment) -> None:
         size = IP_AND_TCP_BYTES + segment.end - segment.start
-        packet = Packet(stream.source, stream.target, segment.kind, size, stream, segment)
+        packet = TcpPacket(stream.source, stream.target, segment.kind, size, stream, segment)
         self._send_from_host(now_ns, packet)
 
     def _send_or_delay_ack(self, now_ns: int, stream: Stream) -> None:
@@ -186,7 +186,7 @@ class TcpTransport(DatagramTransport):
             self._set_timer(stream.receiver.deadline_ns, stream)
             return
         ack = stream.receiver.ack()
-        packet = Packet(stream.target, stream.source, ACK_TYPE, IP_AND_TCP_BYTES, stream, ack)
+        packet = TcpPacket(stream.target, stream.source, ACK_TYPE, IP_AND_TCP_BYTES, stream, ack)
         self._send_from_host(now_ns, packet)
 
     def _set_timer(self, due_ns: int, stream: Stream) -> None:
@@ -206,7 +206,7 @@ class TcpTransport(DatagramTransport):
         else:
             self._transmit_segments(now_ns, stream)
 
-    def _handle_arrival(self, now_ns: int, packet: Packet) -> None:
+    def _handle_arrival(self, now_ns: int, packet: TcpPacket) -> None:
         if packet.corrupt or self._stopped:
             return
         stream, content = packet.stream, packet.content
@@ -235,7 +235,7 @@ class TcpTransport(DatagramTransport):
             yield branches[0].port
             branches = branches[0].branches
 
-    def _send_from_host(self, now_ns: int, packet: Packet) -> None:
+    def _send_from_host(self, now_ns: int, packet: TcpPacket) -> None:
         source = packet.source
         if source in self.unplugged:
             return
@@ -249,7 +249,7 @@ class TcpTransport(DatagramTransport):
         self._counters.send(now_ns, source, packet.kind, packet.size, port)
 
     def _cross_links(
-        self, time_ns: int, packet: Packet, port: LinkModel | None, onward: Onward
+        self, time_ns: int, packet: TcpPacket, port: LinkModel | None, onward: Onward
     ) -> None:
         """Moves a packet over a link, and on to the next queue or to its receiver."""
         while port is None or port.plain:
@@ -273,7 +273,7 @@ class TcpTransport(DatagramTransport):
         self._schedule_step(time_ns, self._enqueue_packet, packet, port, onward)
 
     def _enqueue_packet(
-        self, now_ns: int, packet: Packet, port: LinkModel, onward: Onward
+        self, now_ns: int, packet: TcpPacket, port: LinkModel, onward: Onward
     ) -> Sequence[Copy]:
         copies = self._queues._offer_packet(port, now_ns, packet.size)
         for time_ns, corrupt in copies:

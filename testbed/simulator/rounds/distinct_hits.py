@@ -1,4 +1,4 @@
-"""How many useful hits one node's targets make in one round.
+"""Computes how many of one node's targets in a round can pass on or receive the infection.
 
 A node draws `fan_out` distinct targets among the `others` (everyone but itself), `marked` of which
 matter: the susceptible ones for a push, the infected ones for a pull. Each target is reached with

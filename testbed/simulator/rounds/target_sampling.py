@@ -1,4 +1,4 @@
-"""Targets for many nodes at once."""
+"""Draws gossip targets for many nodes at once."""
 
 import numpy as np
 from numpy.typing import NDArray

@@ -34,18 +34,18 @@ def call_time_limit(files: Collection[str]) -> Iterator[None]:
     """Raises `Hung` if a single call of the code in `files` takes over `PATIENCE_S` of processor
     time. The total time is not limited."""
     seen: FrameType | None = None
-    looks = 0
+    samples = 0
 
     def sample_stack(_number: int, frame: FrameType | None) -> None:
-        nonlocal seen, looks
+        nonlocal seen, samples
         call = None
         while frame is not None:
             if frame.f_code.co_filename in files:
                 call = frame
             frame = frame.f_back
-        looks = looks + 1 if call is seen else 0
+        samples = samples + 1 if call is seen else 0
         seen = call
-        if call is not None and looks >= PATIENCE_S:
+        if call is not None and samples >= PATIENCE_S:
             raise Hung
 
     before = signal.signal(signal.SIGVTALRM, sample_stack)

@@ -133,7 +133,7 @@ def test_a_slow_agent_changes_nothing(tmp_path):
 )
 def test_a_hung_or_dead_agent_voids_its_runs(tmp_path, monkeypatch, line, words):
     if words == "did not respond":
-        monkeypatch.setattr(hang_detector, "SILENT_S", 3.0)
+        monkeypatch.setattr(hang_detector, "MAX_SILENCE_S", 3.0)
     protocol = f"protocol={mutant(tmp_path, line)}"
     tables = run(tmp_path, "latency", protocol, "nodes=4", "round_s=0.1", "repeats=2")
     assert tables.runs["voided"].all() and words in tables.health["reasons"][0]

@@ -108,7 +108,7 @@ def test_a_restarted_node_gets_its_stored_state_and_repeats_no_multicast(
     first = World(tmp_path / "a", sources=[2], messages=4, interval_s=1.0)
     first.protocol.answers["start"] = [Store("a", b"1"), Store("b", b"2"), Store("a", b"3")]
     first.until(0)
-    world = World(tmp_path / "a", sources=[2], messages=4, interval_s=1.0, again=1)
+    world = World(tmp_path / "a", sources=[2], messages=4, interval_s=1.0, restarts=1)
     world.kept = first.kept
     world.late_ns = SECOND + 3 * SECOND // 2  # 1.5 s into the run
     world.until(0)
@@ -127,7 +127,7 @@ def test_a_restarted_node_gets_its_stored_state_and_repeats_no_multicast(
 
 
 def test_deliveries_before_a_restart_count_towards_settling(tmp_path: Path) -> None:
-    world = World(tmp_path / "a", sources=[1], messages=2, settle=True, again=1)
+    world = World(tmp_path / "a", sources=[1], messages=2, settle=True, restarts=1)
     world.before = {MessageId(1, 1)}
     world.until(0)
     world.protocol.answers["message"] = [Deliver(MessageId(1, 2))]
@@ -136,7 +136,7 @@ def test_deliveries_before_a_restart_count_towards_settling(tmp_path: Path) -> N
 
 
 def test_a_restarted_node_gets_new_random_numbers(tmp_path: Path) -> None:
-    first, second = (World(tmp_path / "a", again=again, timing="free") for again in (0, 1))
+    first, second = (World(tmp_path / "a", restarts=again, timing="free") for again in (0, 1))
     assert first.protocol.rng.random() != second.protocol.rng.random()
     assert first.run.timing.due != second.run.timing.due
 

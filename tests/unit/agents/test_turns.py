@@ -16,7 +16,7 @@ CODE = """
 import os
 from agents.runtime import shared_process
 before = os.nice(3)
-shared_process.ask_for_short_turns()
+shared_process.request_short_time_slices()
 assert os.nice(0) == before
 print(open("/proc/self/sched").read())
 """
@@ -32,4 +32,4 @@ def test_the_kernel_shows_the_short_turns_and_the_same_niceness():
         pytest.skip("needs Linux 6.12 with /proc/self/sched, and its usual scheduler")
     root = Path(__file__).parents[3]
     shown = subprocess.check_output([sys.executable, "-c", CODE], cwd=root, text=True)
-    assert re.search(rf"se\.slice +: +{shared_process.SLICE_NS}\n", shown)
+    assert re.search(rf"se\.slice +: +{shared_process.TIME_SLICE_NS}\n", shown)

@@ -10,7 +10,7 @@ import pytest
 
 from agents.large_messages import MAX_PAYLOAD, packets, wire_bytes
 from agents.runtime import pieces
-from agents.runtime.pieces import Joined, Outgoing, Reassembly, SendQueue
+from agents.runtime.pieces import OutgoingMessage, ReassembledMessage, Reassembly, SendQueue
 from agents.trace import Trace
 from agents.wire import MAX_BODY, Reason, encode
 from tests.unit.agents.test_wire import Ping
@@ -38,7 +38,7 @@ class Sender:
         return 0
 
     def add(self, size: int, own: int = MAX_BODY) -> Sender:
-        self.queue.messages.append(Outgoing(7, encoded(own), size, self._send, self.now_ns))
+        self.queue.messages.append(OutgoingMessage(7, encoded(own), size, self._send, self.now_ns))
         return self
 
     def flush(self, after_ms: int = 0) -> list[bytes]:
@@ -55,7 +55,7 @@ def sender(monkeypatch: pytest.MonkeyPatch) -> Sender:
     return made
 
 
-def joined(datagrams: list[bytes]) -> list[Joined | Reason]:
+def joined(datagrams: list[bytes]) -> list[ReassembledMessage | Reason]:
     return list(filter(None, map(Reassembly().add, datagrams)))
 
 
@@ -67,7 +67,7 @@ def test_a_message_has_the_simulators_size_and_arrives_in_any_order(
     sent = sender.add(size, own).flush()
     assert (len(sent), sum(map(len, sent))) == (packets(wire_bytes(size)), wire_bytes(size))
     Random(1).shuffle(sent)
-    assert joined(sent) == [Joined(encoded(own), wire_bytes(size), 0)]
+    assert joined(sent) == [ReassembledMessage(encoded(own), wire_bytes(size), 0)]
 
 
 def test_neither_a_duplicate_nor_another_copy_replaces_a_lost_piece(sender: Sender) -> None:
@@ -89,5 +89,5 @@ def test_a_wait_for_the_processor_is_lateness_and_a_wait_for_the_link_is_not(
     assert len(sender.add(4000).add(5, 5).flush(after_ms=500)) == 1
     sender.room = 4
     *large, small = sender.flush(after_ms=3)
-    assert joined(large) == [Joined(encoded(), wire_bytes(4000), 3 * MS)]
+    assert joined(large) == [ReassembledMessage(encoded(), wire_bytes(4000), 3 * MS)]
     assert small == encoded(5)

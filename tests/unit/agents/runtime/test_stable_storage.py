@@ -27,16 +27,20 @@ def path(tmp_path: Path) -> Path:
 
 
 def test_the_latest_values_of_a_run_come_back(path: Path) -> None:
-    assert dict(StableStorage(path).of(1)) == VALUES
-    assert dict(StableStorage(path).of(2)) == {"a": b"other"}
-    assert dict(StableStorage(path.with_name("none")).of(1)) == dict(StableStorage().of(1)) == {}
+    assert dict(StableStorage(path).get_values(1)) == VALUES
+    assert dict(StableStorage(path).get_values(2)) == {"a": b"other"}
+    assert (
+        dict(StableStorage(path.with_name("none")).get_values(1))
+        == dict(StableStorage().get_values(1))
+        == {}
+    )
 
 
 def test_the_file_is_read_once_for_all_runs(path: Path) -> None:
     store = StableStorage(path)
-    assert dict(store.of(1)) == VALUES
+    assert dict(store.get_values(1)) == VALUES
     path.unlink()
-    assert dict(store.of(2)) == {"a": b"other"}
+    assert dict(store.get_values(2)) == {"a": b"other"}
 
 
 @pytest.mark.parametrize("read_first", [True, False])
@@ -46,29 +50,29 @@ def test_a_value_that_was_torn_by_a_kill_was_not_stored(path: Path, read_first: 
         path.write_bytes(whole[:size])
         again = StableStorage(path)
         if read_first:
-            assert dict(again.of(2)) == {}
+            assert dict(again.get_values(2)) == {}
         again.store(2, "b", b"new")
-        assert dict(again.of(2)) == {"b": b"new"} and again.torn_bytes > 0
+        assert dict(again.get_values(2)) == {"b": b"new"} and again.torn_bytes > 0
 
 
 def test_a_file_of_an_older_version_is_whole(tmp_path: Path) -> None:
     path = tmp_path / "3.kept"
     path.write_bytes(b'\n[1, "a", "00"]\n[1, "b", "ff"]')
-    assert dict(StableStorage(path).of(1)) == {"a": b"\0", "b": b"\xff"}
+    assert dict(StableStorage(path).get_values(1)) == {"a": b"\0", "b": b"\xff"}
     StableStorage(path).store(1, "c", b"")
-    assert dict(StableStorage(path).of(1)) == {"a": b"\0", "b": b"\xff", "c": b""}
+    assert dict(StableStorage(path).get_values(1)) == {"a": b"\0", "b": b"\xff", "c": b""}
 
 
 def test_damage_is_one_line_with_its_place_and_a_copy_leaves_it_out(
     path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     whole = path.read_bytes()
-    (at,) = [line.at for line in stable_storage.decode_lines(whole) if line.key == "c"]
+    (at,) = [line.offset for line in stable_storage.decode_lines(whole) if line.key == "c"]
     path.write_bytes(whole[: at + 30] + b"9" + whole[at + 31 :])
     with pytest.raises(
         StorageError, match=f"3.kept, byte {at}: the checksum of 'c' is wrong"
     ) as told:
-        StableStorage(path).of(1)
+        StableStorage(path).get_values(1)
     assert "\n" not in str(told.value) and "agents.runtime.stable_storage" in str(told.value)
     peers = ["--node", "0", "--peers", "127.0.0.1,127.0.0.2", "--set", "fan_out=1"]
     assert main([*peers, "--kept", str(path)]) == 2
@@ -76,7 +80,7 @@ def test_damage_is_one_line_with_its_place_and_a_copy_leaves_it_out(
     copy = path.with_name("copy")
     assert stable_storage.main([str(path), str(copy)]) == 0
     assert f"byte {at}: skipped" in capsys.readouterr().out
-    assert dict(StableStorage(copy).of(1)) == {key: VALUES[key] for key in "ab"}
+    assert dict(StableStorage(copy).get_values(1)) == {key: VALUES[key] for key in "ab"}
     assert stable_storage.main([str(path), str(copy)]) == 2
     assert "File exists" in capsys.readouterr().err
 
@@ -100,4 +104,4 @@ def test_a_full_disk_is_an_error_and_leaves_no_half_a_value(
         store.store(1, "d", b"lost")
     monkeypatch.undo()
     store.store(1, "e", b"kept")
-    assert dict(store.of(1)) == {**VALUES, "e": b"kept"}
+    assert dict(store.get_values(1)) == {**VALUES, "e": b"kept"}

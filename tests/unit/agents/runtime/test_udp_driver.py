@@ -273,11 +273,11 @@ def test_a_command_that_is_no_json_is_reported(bench: Bench) -> None:
 def test_reports_wait_for_a_harness_that_does_not_read(bench: Bench) -> None:
     for run in range(600):
         bench.runner.report({"is": "stopped", "node": 0, "run": run})
-    assert bench.runner.outbox
+    assert bench.runner.unsent_reports
     runs: list[int] = []
     while len(runs) < 600:
         runs += [report["run"] for report in bench.heard()]
-        if bench.runner.outbox:
+        if bench.runner.unsent_reports:
             bench.runner.step()
     assert runs == list(range(600))
 

@@ -5,7 +5,7 @@ import sys
 
 from agents.api import Send
 from agents.runtime.protocol_run import make_watchdog
-from agents.runtime.watchdog import LOOK_S, LOOKS
+from agents.runtime.watchdog import MAX_SAMPLES, SAMPLE_INTERVAL_S
 from agents.trace import Event
 from tests.outlet import Word, World
 
@@ -17,7 +17,7 @@ def test_an_overdue_call_is_interrupted_after_its_send(tmp_path, monkeypatch):
     class SlowSocket(World):
         def send(self, node, datagram):
             errno = super().send(node, datagram)
-            for _ in range(LOOKS + 1):
+            for _ in range(MAX_SAMPLES + 1):
                 watchdog._sample_stack(signal.SIGALRM, sys._getframe())
             return errno
 
@@ -31,4 +31,4 @@ def test_an_overdue_call_is_interrupted_after_its_send(tmp_path, monkeypatch):
     world.until(1.0)
     assert len(world.sent) == len(world.events(Event.send)) == 1
     assert "one call took over" in world.reports[0]["text"]
-    assert 0 < waits_s[0] < LOOK_S
+    assert 0 < waits_s[0] < SAMPLE_INTERVAL_S

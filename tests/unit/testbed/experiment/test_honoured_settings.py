@@ -58,7 +58,7 @@ def test_a_driver_gets_a_new_setting_by_its_name():
     (replicate,) = replicates(1, count(1), 0, cell, 1, round_s=0.25)
     given = replicate.order._arguments([*RunSpec._fields, "nap_ms"])
     assert given["nap_ms"] == 5
-    assert {*RunSpec._fields} - {*given} == {"at_ns", "again"}
+    assert {*RunSpec._fields} - {*given} == {"at_ns", "restarts"}
     # The settings are "auto" and "one"; the order has what they mean in this run.
     assert given["round_s"] == 0.25
     assert given["sources"] in ([0], [1], [2], [3])

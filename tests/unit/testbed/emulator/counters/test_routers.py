@@ -12,11 +12,11 @@ import pytest
 from testbed.emulator.counters.routers import (
     CountersError,
     device_names,
+    format_port_table,
+    format_table,
     parse_counters,
     parse_ports,
     parse_traffic,
-    ports_text,
-    table_text,
 )
 from tests.unit.testbed.emulator.shaping.fakes import graph_of
 from topologies.links.impairments import PERFECT
@@ -66,15 +66,15 @@ def test_a_listing_of_another_form_is_an_error() -> None:
 
 
 def test_only_the_given_port_is_counted_by_type() -> None:
-    assert "udp dport 9000 goto keyed" in table_text(keys=256, port=9000)
-    assert "size 256;" in table_text(keys=256, port=9000)
+    assert "udp dport 9000 goto keyed" in format_table(keys=256, port=9000)
+    assert "size 256;" in format_table(keys=256, port=9000)
 
 
 def test_a_router_without_hosts_counts_no_ports() -> None:
-    assert "hook" not in ports_text([])
+    assert "hook" not in format_port_table([])
 
 
 def test_no_key_has_a_raw_byte_of_the_payload() -> None:
     """nftables 1.0.2, of Ubuntu 22.04, refuses such a concatenation."""
-    keys = [line for line in table_text(256, 9000, ["up"]).splitlines() if " . " in line]
+    keys = [line for line in format_table(256, 9000, ["up"]).splitlines() if " . " in line]
     assert keys and not any("@th" in key for key in keys)

@@ -14,7 +14,7 @@ from testbed.emulator.hosts.agent_control import AgentControl, SessionError
 def deaf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AgentControl:
     """A session whose agents say nothing, and whose patience is over at once."""
     (tmp_path / "agents.log").write_text("starting\nMemoryError\n")
-    monkeypatch.setattr(agent_control, "READY_S", -1.0)
+    monkeypatch.setattr(agent_control, "READY_TIMEOUT_S", -1.0)
     monkeypatch.setattr(AgentControl, "listen", lambda self, timeout_s: None)
     return AgentControl(
         None, ["h1", "h2", "h3", "h4"], [], tmp_path, None, ready_nodes=set(), on_infection=print
@@ -40,5 +40,5 @@ def test_a_longer_round_is_no_remedy_for_agents_that_never_began(deaf: AgentCont
 
 
 def test_the_error_names_the_time_that_was_waited(deaf: AgentControl) -> None:
-    with pytest.raises(SessionError, match="did not exit within -2 s"):  # twice READY_S
+    with pytest.raises(SessionError, match="did not exit within -2 s"):  # twice the timeout
         deaf._wait_for_nodes("exit", lambda: {0})

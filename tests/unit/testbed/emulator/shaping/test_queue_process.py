@@ -14,10 +14,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from testbed.emulator.kernel.nfqueue import POSTROUTING, PREROUTING, Packet, pack_verdict
+from testbed.emulator.kernel.nfqueue import POSTROUTING, PREROUTING, QueuedPacket, pack_verdict
 from testbed.emulator.shaping.backend import Port
 from testbed.emulator.shaping.nfqueue import WHOLE, Nfqueue
-from testbed.emulator.shaping.queue_process import Link, QueuedNamespace, Queues
+from testbed.emulator.shaping.queue_process import QueuedLink, QueuedNamespace, Queues
 from topologies.links.impairments import PERFECT, Impairment
 
 MS = 1_000_000
@@ -34,7 +34,7 @@ def test_a_link_of_a_host_is_shaped_in_the_host(inward: bool, hook: str) -> None
     assert Nfqueue().place(link) is link
 
 
-class Sender(Link):
+class Sender(QueuedLink):
     """A link into a host, or out of one, that keeps what it sends anew, unless that is refused."""
 
     def __init__(
@@ -65,7 +65,7 @@ def test_a_delayed_packet_that_is_read_late_comes_into_its_host_anew(
     monkeypatch.setattr(time, "monotonic_ns", lambda: 125 * MS)
     monkeypatch.setattr(time, "time_ns", lambda: 1_000_025 * MS)
     link, queues = Sender(Impairment(delay_ms=delay_ms)), Queues()
-    queues.meet(link, Packet(bytes(4), PREROUTING, 2, UDP, 1_000_000 * MS))
+    queues.meet(link, QueuedPacket(bytes(4), PREROUTING, 2, UDP, 1_000_000 * MS))
     assert link.sent == ([UDP] if anew else [])
     assert queues.latest_ns == (25 - delay_ms) * MS
     assert (link.counts["passed"], link.held) == (1, 0)
@@ -84,7 +84,7 @@ def test_a_pause_between_two_clocks_does_not_change_a_delay(
     monkeypatch.setattr(time, "monotonic_ns", now_ns)
     monkeypatch.setattr(time, "time_ns", lambda: now_ns() + 999_900 * MS)
     link, queues = Sender(Impairment(delay_ms=20)), Queues()
-    queues.meet(link, Packet(bytes(4), PREROUTING, 2, UDP, 1_000_000 * MS))
+    queues.meet(link, QueuedPacket(bytes(4), PREROUTING, 2, UDP, 1_000_000 * MS))
     assert [release_ns for release_ns, *_ in queues.waiting] == [120 * MS]
 
 
@@ -108,7 +108,7 @@ def test_lateness_covers_only_the_packets_since_the_last_reading() -> None:
 def test_a_damaged_packet_is_dropped_and_sent_anew(mac: str | None) -> None:
     """The kernel takes no other bytes for its own packet (Linux 6.18, in a user namespace)."""
     link, queues = Sender(Impairment(corrupt_ratio=1), mac), Queues()
-    queues.meet(link, Packet(b"\0\0\0\7", POSTROUTING, 2, UDP, 0))
+    queues.meet(link, QueuedPacket(b"\0\0\0\7", POSTROUTING, 2, UDP, 0))
     assert link.node.verdicts == [pack_verdict(0, b"\0\0\0\7", accept=False)]
     (sent,) = link.sent
     assert sent != UDP
@@ -118,7 +118,7 @@ def test_a_damaged_packet_is_dropped_and_sent_anew(mac: str | None) -> None:
 @pytest.mark.parametrize("refusal", [errno.EACCES, errno.EPERM, errno.ENOBUFS, errno.ENETDOWN])
 def test_a_copy_that_the_kernel_refuses_is_counted_and_ends_nothing(refusal: int) -> None:
     link, queues = Sender(Impairment(duplicate_ratio=1), refusal=refusal), Queues()
-    queues.meet(link, Packet(bytes(4), POSTROUTING, 2, UDP, 0))
+    queues.meet(link, QueuedPacket(bytes(4), POSTROUTING, 2, UDP, 0))
     assert (link.counts["passed"], link.counts["stranded"]) == (1, 1)
 
 
@@ -135,5 +135,5 @@ def test_no_packet_ends_the_process(
     packet = (bytes([first]) + rest).ljust(size, b"x")[:WHOLE]
     names = ("loss_ratio", "duplicate_ratio", "corrupt_ratio")
     link = Sender(Impairment(**dict(zip(names, ratios, strict=True))), mac)
-    Queues().meet(link, Packet(bytes(4), POSTROUTING, 2, packet, 0))
+    Queues().meet(link, QueuedPacket(bytes(4), POSTROUTING, 2, packet, 0))
     assert all(len(sent) <= 1500 for sent in link.sent)

@@ -233,7 +233,7 @@ def test_a_protocol_that_raises_is_named_and_a_second_delivery_is_refused() -> N
 def test_time_that_stands_still_is_an_error(
     action: Action, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("agents.runtime.endless.EVENTS_A_NODE", 1)
+    monkeypatch.setattr("agents.runtime.endless.EVENTS_PER_NODE", 1)
     with pytest.raises(
         StandstillError, match="protocol scripted: time is stuck after 1004 events at 0"
     ):
