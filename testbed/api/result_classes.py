@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
     from testbed.summary.answer import group_comparison
-    from testbed.summary.answer.assembly import Answer
+    from testbed.summary.answer.answer import Answer
     from testbed.verdicts.verdict import Verdict
 
 _OPTION_COLUMNS = ("fan_out", "replacement", "retention")
@@ -556,11 +556,10 @@ class Sweep(_Stored):
     @property
     def verdicts(self) -> list[Verdict]:
         """The verdicts on growth rates and comparisons, and then on each bound in each cell."""
-        from testbed.evaluation.expect import user_claims
+        from testbed.evaluation.entry import SweepTrial, evaluate
 
         with spelling.in_python():
-            trials = map(user_claims.judge_trial, self._tables(), self.points)
-            return user_claims.judge_sweep(trials, [*self._rows()], [*self.points[0]])
+            return [*evaluate(map(SweepTrial, self._tables(), self.points)).verdicts]
 
     @property
     def cells(self) -> pd.DataFrame:
@@ -602,7 +601,7 @@ class Comparison:
     @property
     def effects(self) -> pd.DataFrame:
         """Like `Result.effects`, comparing the second with the first."""
-        return _make_effects_frame(self._found._answer)
+        return _make_effects_frame(self._found.answer)
 
     @property
     def differences(self) -> pd.DataFrame:
@@ -687,8 +686,8 @@ def read_result(folder: Path, notes: Sequence[str] = ()) -> Result | Validation 
 def _read_experiment(
     folder: Path, notes: Sequence[str] = (), tables: RunTables | None = None
 ) -> Result:
-    from testbed.evaluation.rows import cell_summary
-    from testbed.evaluation.stored import result_tables, run_verdicts
+    from testbed.evaluation.entry import evaluate
+    from testbed.evaluation.stored import result_tables
     from testbed.reports.terminal import clock_lines
     from testbed.summary.conditions import congestion, fault_line, save_lines
 
@@ -699,11 +698,12 @@ def _read_experiment(
         *fault_line.describe_runs([tables]),
         *congestion.describe_runs([tables]),
     )
+    evaluation = evaluate(tables, folder, is_stored=True)
     return Result(
         folder,
         tables,
-        run_verdicts.read_verdicts(folder, tables),
-        [*map(dict, cell_summary.summarize_cells(tables))],
+        evaluation.verdicts,
+        [*map(dict, evaluation.rows)],
         notes,
     )
 

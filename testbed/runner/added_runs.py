@@ -14,8 +14,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from testbed.analysis.stats.growth_tests import LOOKS
-from testbed.evaluation.expect import user_claims
-from testbed.evaluation.rows import cell_summary
+from testbed.evaluation.entry import evaluate
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan import saturation
 from testbed.experiment.plan.replicates import compute_concurrency
@@ -82,7 +81,7 @@ def _take_look(experiment: Experiment, engine: Engine, checkpoints: Checkpoints)
     estimate_s = _make_estimator(experiment, engine, tables)
     done = tables.runs["cell"].value_counts().to_dict()
     requests = []
-    for verdict in user_claims.judge_all(tables, cell_summary.summarize_cells(tables)):
+    for verdict in evaluate(tables).verdicts:
         if verdict.needed_runs and (has_looks_left or not verdict.details[0].get("law")):
             indices = [each["cell"] for each in verdict.details if each.get("needs_runs", True)]
             factor = max(verdict.needed_runs / verdict.runs, _MIN_STEP)

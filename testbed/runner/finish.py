@@ -11,8 +11,8 @@ from pathlib import Path
 
 from testbed import claims
 from testbed.errors import Notice
-from testbed.evaluation.rows import cell_summary
-from testbed.evaluation.stored.run_verdicts import judge_claims, judge_user_claims
+from testbed.evaluation.entry import evaluate
+from testbed.evaluation.stored.run_verdicts import evaluate_built_in_claims
 from testbed.records import analysis_cache, atomic_files, run_directory, unfinished
 from testbed.records.atomic_files import ResultsError
 from testbed.records.tables import RunTables
@@ -116,16 +116,19 @@ def store_verdicts(outcome: Outcome) -> None:
     (outcome.run_dir / unfinished.PENDING).unlink(missing_ok=True)
 
 
-def summarize_runs(run_dir: Path, tables: RunTables, engine: str = "") -> Outcome:
-    """Returns an outcome with the summary of each cell, and the verdicts on the bounds in
-    `[expect]`."""
+def summarize_runs(
+    run_dir: Path, tables: RunTables, engine: str = "", *, is_stored: bool = False
+) -> Outcome:
+    """Returns an outcome with the summary of each cell, and the verdicts on the user's claims. If
+    the result `is_stored`, it also has the stored verdicts on built-in claims."""
+    evaluation = evaluate(tables, run_dir, is_stored=is_stored)
     return Outcome(
         run_dir=run_dir,
         experiment=tables.manifest["experiment"]["name"],
         seed=tables.manifest["seed"],
         health=dict(tables.health),
-        summary=cell_summary.summarize_cells(tables),
-        verdicts=judge_user_claims(run_dir, tables),
+        summary=evaluation.rows,
+        verdicts=evaluation.verdicts,
         engine=engine,
     )
 
@@ -139,6 +142,6 @@ def _write_verdicts(outcome: Outcome) -> None:
 def _add_claim_verdicts(outcome: Outcome, tables: RunTables) -> Outcome:
     """Returns the outcome with the verdicts on its claims, and the notes that are printed below
     them."""
-    verdicts = [*judge_claims(tables), *outcome.bounds]
+    verdicts = [*evaluate_built_in_claims(tables), *outcome.bounds]
     notes = list_notes(outcome.run_dir, tables, {row.claim for row in verdicts})
     return replace(outcome, verdicts=verdicts, tables=claims.tables(verdicts), notes=notes)

@@ -176,7 +176,7 @@ FAULTS = {
     ),
     "a sentence is new": Fault(
         PUSH,
-        "summary.answer.assembly.make_sentences",
+        "summary.notes.make_sentences",
         "{capitalize(text)}.",
         "{capitalize(text)}, which is optimal.",
         "headline: the sentence is not understood",

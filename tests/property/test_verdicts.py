@@ -19,7 +19,7 @@ from testbed.analysis.queries.cell_conditions import read_conditions
 from testbed.cli import main
 from testbed.errors import UsageError
 from testbed.evaluation.effects.comparability import Mismatch, find_mismatches
-from testbed.evaluation.expect import user_claims
+from testbed.evaluation.entry import evaluate
 from testbed.evaluation.rows import cell_summary, figures
 from testbed.experiment.expect.bound import WITH_HOSTS, Bound
 from testbed.experiment.plan.void_reasons import CUT_SHORT
@@ -46,7 +46,7 @@ def folder(tmp_path, monkeypatch):
 
 
 def judge(tables):
-    return user_claims.judge_all(tables, cell_summary.summarize_cells(tables))
+    return [*evaluate(tables).verdicts]
 
 
 # 1. A verdict covers only what ran.

@@ -8,7 +8,7 @@ from typing import Any
 
 from testbed import claims
 from testbed.claims import registry
-from testbed.evaluation.stored.unreliable_loads import reopen_doubted
+from testbed.evaluation.stored.unreliable_loads import reopen_unreliable
 from testbed.records import run_directory, schema_checks
 from testbed.records.schema_checks import RunError
 from testbed.reports.terminal.main_results import describe_evidence
@@ -66,7 +66,7 @@ def read_verdicts_by_claim(runs: Sequence[Path]) -> dict[str, tuple[str, list[di
             if not path.exists():
                 raise schema_checks.RunError(f"{path}: missing; name a validation")
             stored = read_stored_verdicts(run)
-            rows, origin = reopen_doubted(run.resolve(), stored), describe_validation(run)
+            rows, origin = reopen_unreliable(run.resolve(), stored), describe_validation(run)
             of_run = {
                 claim: (origin, [row.row() for row in rows if row.claim == claim])
                 for claim in dict.fromkeys(row.claim for row in rows)

@@ -72,7 +72,7 @@ def make_json_document(found: Comparison, output: Path | None) -> dict[str, Any]
     return {
         "schema": 1,
         "headline": found.headline,
-        "effects": found._answer.effects,
+        "effects": found.answer.effects,
         "remarks": list(found.remarks),
         "first": found.names[0],
         "second": found.names[1],
@@ -81,8 +81,8 @@ def make_json_document(found: Comparison, output: Path | None) -> dict[str, Any]
             {name: _finite_or_none(value) for name, value in asdict(row).items()}
             for row in found.rows
         ],
-        "alone": found.alone,
-        "never": list(found.never),
+        "alone": found.unmatched_cells,
+        "never": list(found.infinite_metrics),
         "report": None if output is None else str(output),
     }
 
@@ -95,16 +95,18 @@ def show(found: Comparison, output: Path | None) -> None:
     console = Terminal()
     answer, columns, notes = effects_table.prepare_comparison(found)
     if not found.has_chosen_metrics:
-        verdict_blocks.show(console, found._claims)
+        verdict_blocks.show(console, found.thresholds)
     effects_table.show(console, answer)
     named = found.labels == found.names
     if not named:  # names of runs are too long for a column
         console.say("A: {}\nB: {}".format(*found.names))
-    elif found._has_user_names:
+    elif found.has_user_names:
         console.say("results: {} against {}".format(*found.names))
-    for name, (before, after) in found.told.items():
+    for name, (before, after) in found.shown_changes.items():
         is_in_table = found.is_within_run and answer.tables and (name == "faults" or " " in name)
-        if is_in_table or (name == "clock" and "evidence" in found.told):  # a simulation has none
+        if is_in_table or (
+            name == "clock" and "evidence" in found.shown_changes
+        ):  # a simulation has none
             continue
         if not (named and (name == "protocol" or found.names[0].startswith(f"{name} = "))):
             console.say(

@@ -1,17 +1,17 @@
-"""Which cell keeps the bounds of an experiment at the lowest cost, and the figures of bounds.
+"""Finds the cell that meets the user's thresholds at the lowest cost, and chooses the columns that
+thresholds add to a table.
 
-Each row of a summary has the verdicts on its `bounds`.
+Each row has the verdicts on its thresholds in its field `bounds`.
 """
 
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
-from typing import NamedTuple
+from dataclasses import dataclass, replace
 
 from testbed.analysis import metrics
 from testbed.evaluation.effects.axes import Grid, TableCell, group_by
 from testbed.evaluation.effects.compared_measures import CLEAR, COST, Measure, make_load_measure
-from testbed.evaluation.rows import cell_row, equal_terms, figures, load_metric, run_kinds
+from testbed.evaluation.rows import cell_row, equal_terms, figures, load_metric
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.figures import Figure, Figures
 from testbed.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
@@ -20,21 +20,23 @@ MBIT, PEAK_MBIT = "core_mbit_per_second", "core_peak_mbit_per_second"
 _GROUPS_MBIT = "between_groups_mbit_per_second"
 
 
-class Choice(NamedTuple):
-    """The cheapest of some rivals, and the sentence that names it."""
+@dataclass(frozen=True)
+class Cheapest:
+    """The cheapest of several configurations that meets all thresholds."""
 
-    rivals: Sequence[TableCell]
+    name: str
     row: Row
-    text: str
-    """The sentence of the headline, which programs may parse."""
-    advice: str
-    """The sentence on the screen, which follows the thresholds."""
-
-
-class Cheapest(NamedTuple):
-    row: Row
-    text: str
-    advice: str
+    measures: Sequence[Measure] = ()
+    """The cost that decided, and the load if it broke a tie. It is empty if no other configuration
+    meets the thresholds."""
+    ties: Sequence[str] = ()
+    """The names of the configurations that are not significantly more expensive."""
+    has_open_competitor: bool = False
+    """Whether a configuration whose verdict is still open might take its place."""
+    candidates: Sequence[TableCell] = ()
+    """The cells among which it was chosen."""
+    faults_vary: bool = False
+    """Whether other cells of the result have different faults."""
 
 
 def keeps_bounds(row: Row) -> bool:
@@ -63,80 +65,63 @@ def list_bound_figures(rows: Sequence[Row]) -> list[Figure]:
     return [figure for figure in found if any(figure.metric in row for row in rows)]
 
 
-def choose_cheapest_cell(grid: Grid, shown: Figures) -> Choice | None:
-    """Returns the cheapest cell that keeps the bounds; None if no group of rivals has one that can
-    be named. Rivals are two or more cells with the same size, loss, faults and bounds. Of the
-    groups that have one, it takes the largest size, then the highest loss."""
-    judged = [cell for cell in grid.cells if cell.row.get("bounds")]
-    groups = group_by(judged, lambda cell: _make_rivalry_key(cell.row))
+def choose_cheapest_cell(grid: Grid, shown: Figures) -> Cheapest | None:
+    """Returns the cheapest cell that meets the thresholds; None if none can be named. Only cells
+    with the same size, loss, faults and thresholds compete. Of the groups of such cells that have a
+    winner, it takes the one with the largest size, and then with the highest loss."""
+    tested = [cell for cell in grid.cells if cell.row.get("bounds")]
+    groups = group_by(tested, lambda cell: _make_group_key(cell.row))
     groups.sort(key=lambda cells: (cells[0].row["nodes"], cells[0].row["loss_ratio"]))
-    prefix = (
-        "under the same faults, " if len({cell.row.get("faults") for cell in judged}) > 1 else ""
-    )
+    faults_vary = len({cell.row.get("faults") for cell in tested}) > 1
     for cells in reversed(groups):
-        rivals = dict(zip(grid.names(cells), (cell.row for cell in cells), strict=True))
-        is_choice = len(cells) > 1 and any(map(keeps_bounds, rivals.values()))
-        if found := is_choice and find_cheapest(rivals, shown):
-            return Choice(cells, found.row, prefix + found.text, prefix + found.advice)
+        rows_by_name = dict(zip(grid.names(cells), (cell.row for cell in cells), strict=True))
+        if len(cells) == 1 or not any(map(keeps_bounds, rows_by_name.values())):
+            continue
+        if cheapest := find_cheapest(rows_by_name, shown):
+            return replace(cheapest, candidates=cells, faults_vary=faults_vary)
     return None
 
 
-def _make_rivalry_key(row: Row) -> tuple[object, ...]:
-    """Returns what rivals must share: the size, the loss, the faults and the bounds."""
+def _make_group_key(row: Row) -> tuple[object, ...]:
+    """Returns what competing cells must share: the size, the loss, the faults and the
+    thresholds."""
     bounds = (each["bound"] for each in row["bounds"])
     return row["nodes"], row["loss_ratio"], row.get("faults"), *bounds
 
 
-def find_cheapest(rivals: Mapping[str, Row], shown: Figures) -> Cheapest | None:
-    """Returns the cheapest of these rows that keeps all bounds, and a sentence that names it; None
-    if costs are not comparable."""
-    keepers = {name: row for name, row in rivals.items() if keeps_bounds(row)}
-    undecided = [row for row in rivals.values() if _has_undecided_bounds(row)]
-    first, *others = next(iter(keepers.values()))["bounds"]
-    bound = "all bounds" if others else first["bound"]
-    threshold = "all thresholds" if others else "the threshold"
-    if len(keepers) == 1:
-        [(name, row)] = keepers.items()
-        only = f"only {name} {'is shown to meet' if undecided else 'meets'}"
-        return Cheapest(row, f"{only} {bound}", f"{only} {threshold}")
-    if (cost := _choose_cost([*keepers.values()], shown)) is None:
+def find_cheapest(rows_by_name: Mapping[str, Row], shown: Figures) -> Cheapest | None:
+    """Returns the cheapest of these rows that meets all thresholds; None if the costs are not
+    comparable. At least one row must meet them."""
+    passing = {name: row for name, row in rows_by_name.items() if keeps_bounds(row)}
+    undecided = [row for row in rows_by_name.values() if _has_undecided_bounds(row)]
+    if len(passing) == 1:
+        [(name, row)] = passing.items()
+        return Cheapest(name, row, has_open_competitor=bool(undecided))
+    if (cost := _choose_cost([*passing.values()], shown)) is None:
         return None
-    name, *dearer = sorted(keepers, key=lambda name: cost.value(keepers[name]))
-    ties = [other for other in dearer if cost.test(keepers[name], keepers[other]) != CLEAR]
+    name, ties = _find_lowest(cost, passing)
     measures = [cost]
-    if cost.kind == COST and (load := _choose_load([keepers[n] for n in (name, *ties)], shown)):
-        lightest, *heavier = sorted([name, *ties], key=lambda name: load.value(keepers[name]))
-        alike = [n for n in heavier if load.test(keepers[lightest], keepers[n], len(ties)) != CLEAR]
-        if alike != heavier:
-            name, ties, measures = lightest, alike, [cost, load]
-    row = keepers[name]
-    amount = " and ".join(_describe_cost(each, row) for each in measures)
-    advice = f"the cheapest configuration that meets {threshold} is {name}"
-    advice += f", with {amount}"
-    if cost.figure.metric == MBIT and PEAK_MBIT in row:
-        peak = figures.number(figures.figure(PEAK_MBIT).mean(row).value)
-        amount += f" ({peak} sent at the peak)"
-    doubt = (
-        "; load breaks the tie where costs do not differ significantly" if len(measures) > 1 else ""
-    )
-    reservations = []
-    if ties:
-        reservations.append(
-            f"{ties[0] if len(ties) == 1 else f'{len(ties)} others'} may be as cheap"
-        )
-    if any(cost.value(other) < cost.value(row) for other in undecided):
-        reservations.append("the verdict on a cheaper one is still open")
-    if reservations:
-        doubt += f"; {'; '.join(reservations)}"
-        advice += f", although {' and '.join(reservations)}"
-    return Cheapest(row, f"the cheapest that meets {bound} is {name}, with {amount}{doubt}", advice)
+    tied = {each: passing[each] for each in (name, *ties)}
+    if cost.kind == COST and (load := _choose_load([*tied.values()], shown)):
+        lightest, load_ties = _find_lowest(load, tied, tests=len(ties))
+        if len(load_ties) < len(ties):
+            name, ties, measures = lightest, load_ties, [cost, load]
+    row = passing[name]
+    has_open_competitor = any(cost.value(other) < cost.value(row) for other in undecided)
+    return Cheapest(name, row, measures, ties, has_open_competitor)
 
 
-def _describe_cost(measure: Measure, row: Row) -> str:
-    """Returns a row's cost, and for a load the period that it is averaged over. The load while the
-    message spreads is about half of the load while all hosts gossip."""
-    period = run_kinds.describe_load_period(measure.figure.metric, [row])
-    return f"{measure.describe_amount(row)} {period}" if period else measure.describe(row)
+def _find_lowest(
+    measure: Measure, rows_by_name: Mapping[str, Row], tests: int = 1
+) -> tuple[str, list[str]]:
+    """Returns the name of the row with the lowest mean, and the names of the rows that are not
+    significantly higher. The significance level is divided by the number of `tests`."""
+    lowest, *higher = sorted(rows_by_name, key=lambda name: measure.value(rows_by_name[name]))
+    ties = []
+    for name in higher:
+        if measure.test(rows_by_name[lowest], rows_by_name[name], tests) != CLEAR:
+            ties.append(name)
+    return lowest, ties
 
 
 def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:

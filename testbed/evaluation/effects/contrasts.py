@@ -5,13 +5,13 @@ lines of one setting share the error rate of each measure by Holm's procedure.
 """
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
 from testbed.analysis.stats import estimates, growth_classes, growth_tests
 from testbed.evaluation.effects import comparability, compared_measures
-from testbed.evaluation.effects.axes import MOST_VALUES, RIVALS, Grid, TableCell, group_by
+from testbed.evaluation.effects.axes import RIVALS, Grid, TableCell, group_by
 from testbed.evaluation.effects.compared_measures import (
     CHANCE,
     CLEAR,
@@ -20,20 +20,13 @@ from testbed.evaluation.effects.compared_measures import (
     UNTESTED,
     Measure,
 )
-from testbed.evaluation.rows import figures, row_settings
-from testbed.evaluation.rows.figures import Mean
+from testbed.evaluation.rows import figures
 from testbed.experiment.expect.growth_laws import CONSTANT
 from testbed.verdicts.verdict import ALPHA
-
-Gaps = Mapping[tuple[str, int], Mean]
-"""Differences between two rivals that a caller has judged, by metric and size."""
 
 HIGHER, LOWER = "higher", "lower"
 _TURNS = ("dip", "peak")
 UNFAIR, NO_TEST, IN_DOUBT, FLAT = "not comparable", "no test", "in doubt", "flat"
-
-_MOST_PRINTED = 10
-"""Of more lines and headings, the headline has only the `main_lines`."""
 
 
 @dataclass(frozen=True)
@@ -133,64 +126,10 @@ class CellComparison:
         ends, effects = [self.cells[0], self.cells[-1]], [*self.effects]
         for at, effect in enumerate(effects):
             if effect.part or effect.verdict in _TURNS:
-                whole = _find_effect(effect.measure, self.axis, ends, effect.tests, {})
+                whole = _find_effect(effect.measure, self.axis, ends, effect.tests)
                 is_level = whole.result == SAME  # the cells between the ends are not
                 effects[at] = replace(whole, result=CHANCE) if is_level else whole
         return replace(self, effects=effects)
-
-
-@dataclass(frozen=True)
-class Table:
-    """The effects among cells that measure the same kind of thing."""
-
-    measures: Sequence[Measure]
-    lines: Sequence[CellComparison]
-    grid: Grid
-    rivals: Mapping[TableCell, CellComparison]
-    """The comparison of each cell with the baseline."""
-    baseline: row_settings.Settings
-    kind: str = ""
-    """The words for the kind of its runs, if a script has saved several kinds."""
-    failed: Sequence[TableCell] = ()
-    """The cells that missed hosts, the worst first."""
-    caveats: Sequence[str] = ()
-    """The texts below the table. It compares other cells than the headline does."""
-
-    @property
-    def rival_settings(self) -> list[str]:
-        """The names of the settings that tell rivals apart. In `compare`, that may be any
-        setting."""
-        return [*self.baseline] if self.baseline and RIVALS not in self.baseline else [RIVALS]
-
-    @cached_property
-    def main_lines(self) -> Sequence[CellComparison]:
-        """The comparisons that the headline states: all, if they are few. Otherwise each setting
-        and protocol keeps the comparisons in which the other settings have typical values, and its
-        largest significant rise or fall of a measure if these show none."""
-        if len(self.lines) + len({line.heading for line in self.lines}) <= _MOST_PRINTED:
-            return self.lines
-        chosen: set[CellComparison] = set()
-        for own in group_by(self.lines, lambda line: (line.axis, line.cells[-1].row["protocol"])):
-            held = [line for line in own if line.is_held]
-            main = held if len(held) <= MOST_VALUES else []
-            findings: dict[tuple[int, str], dict[CellComparison, float]] = {}
-            for line in own:
-                for place, effect in enumerate(line.effects):
-                    if effect.result == CLEAR:
-                        findings.setdefault((place, effect.verdict), {})[line] = (
-                            _compute_effect_size(effect)
-                        )
-            chosen.update(main)
-            for sizes in findings.values():
-                if chosen.isdisjoint(sizes) or len(held) > MOST_VALUES:
-                    chosen.add(max(sizes, key=sizes.__getitem__))
-            chosen.update(own[-1:] if chosen.isdisjoint(own) else ())
-        return [line for line in self.lines if line in chosen]
-
-
-def _compute_effect_size(effect: MeasureEffect) -> float:
-    low, *_, high = sorted(effect.values)
-    return high / low if low else math.inf
 
 
 def compare_cells(
@@ -198,13 +137,11 @@ def compare_cells(
     measures: Sequence[Measure],
     axis: str,
     compared: Sequence[Sequence[TableCell]],
-    gaps: Gaps,
     kind: str = "",
 ) -> list[CellComparison]:
     """Returns a tested comparison for each list of cells in `compared`: a series along `axis`, or a
-    pair of rivals. `gaps` are differences that the caller has already judged. `kind` names the kind
-    of run, and is appended to the conditions."""
-    columns = [find_effects(measure, axis, compared, gaps) for measure in measures]
+    pair of protocols. `kind` names the kind of run, and is appended to the conditions."""
+    columns = [find_effects(measure, axis, compared) for measure in measures]
     # A load means nothing without the size, so that is named even if all rows have it.
     with_size = (
         len({c.row["nodes"] for c in grid.cells}) > 1 or measures[0].kind == compared_measures.LOAD
@@ -225,12 +162,12 @@ def compare_cells(
 
 
 def find_effects(
-    measure: Measure, axis: str, compared: Sequence[Sequence[TableCell]], gaps: Gaps
+    measure: Measure, axis: str, compared: Sequence[Sequence[TableCell]]
 ) -> list[MeasureEffect]:
     """Tests one measure in each list of cells, with Holm's correction."""
     tests, before = len(compared), -1
     while tests != before:  # a test that has found a difference passes its share on
-        column = [_find_effect(measure, axis, cells, tests, gaps) for cells in compared]
+        column = [_find_effect(measure, axis, cells, tests) for cells in compared]
         undecided = sum(effect.result in (CHANCE, SAME) for effect in column)
         tests, before = min(tests, max(1, undecided)), tests
     return column
@@ -256,15 +193,13 @@ def _drop_implied_comparisons(lines: Sequence[CellComparison]) -> list[CellCompa
 
 
 def _find_effect(
-    measure: Measure, axis: str, line: Sequence[TableCell], tests: int, gaps: Gaps
+    measure: Measure, axis: str, line: Sequence[TableCell], tests: int
 ) -> MeasureEffect:
     cells = [cell for cell in line if measure.applies(cell.row)]
     rows = [cell.row for cell in cells]
     if len(cells) < 2 or not measure.is_fair(rows):
         return _make_untested_effect(measure, line)
     result = measure.test(rows[0], rows[-1], tests)
-    if axis == RIVALS and (gap := gaps.get((measure.figure.metric, rows[0]["nodes"]))):
-        result = CLEAR if gap.low * gap.high > 0 else CHANCE
     if axis == RIVALS and not comparability.faults_struck_equally(rows, measure.shown):
         result = UNTESTED
     effect = MeasureEffect(measure, [cells[0], cells[-1]], result, tests)

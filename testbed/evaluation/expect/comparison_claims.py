@@ -78,7 +78,7 @@ class _Pair:
     notes: Sequence[str] = ()
 
 
-def judge_comparisons(
+def evaluate_comparisons(
     rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = remedy_text.describe_remedy
 ) -> list[Verdict]:
     """Returns a verdict for each claimed comparison and each protocol that it is about."""
@@ -262,7 +262,7 @@ def _select_clear_pairs(
     measure = next(each for each in columns if each.figure.metric == metric)
     in_table = baseline_choice.find_pairs(grid, cells, lambda _: 0)
     family = in_table if all(pair in in_table for pair in pairs) else pairs
-    tests = max(each.tests for each in contrasts.find_effects(measure, RIVALS, family, {}))
+    tests = max(each.tests for each in contrasts.find_effects(measure, RIVALS, family))
     return [
         [a, b] for a, b in pairs if measure.test(a.row, b.row, tests) == compared_measures.CLEAR
     ]

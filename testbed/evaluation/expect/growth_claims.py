@@ -28,7 +28,7 @@ from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.verdict import BOUND, INCONCLUSIVE, Curve, Finding, Verdict, decide
 
 
-def judge_laws(
+def evaluate_growth_rates(
     rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = remedy_text.describe_remedy
 ) -> list[Verdict]:
     """Returns a verdict for each claimed law and each series of sizes among the summary rows."""

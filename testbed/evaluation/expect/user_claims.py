@@ -1,6 +1,7 @@
-"""Evaluates all claims that a user has stated: growth rates, comparisons and numeric bounds.
+"""Tests all claims that a user has stated: growth rates, comparisons and thresholds.
 
-Every command and script gets its verdicts from `judge_all`, or from `judge_sweep` for a sweep.
+Thresholds are tested in each run directory. Growth rates and comparisons are tested on the rows of
+all trials together. `entry.evaluate` calls both steps.
 """
 
 import json
@@ -29,7 +30,7 @@ from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.verdict import BOUND, Finding, Verdict, decide
 
 
-class JudgedTrial(NamedTuple):
+class TrialVerdicts(NamedTuple):
     """What the verdicts need from one run directory, so that a sweep need not keep its tables."""
 
     claims: Sequence[Bound]
@@ -39,7 +40,7 @@ class JudgedTrial(NamedTuple):
     """The configurations that a claim names, and that have runs in this trial."""
 
 
-def is_law_or_comparison(verdict: Verdict) -> bool:
+def is_series_verdict(verdict: Verdict) -> bool:
     """Returns whether a verdict is on a user's growth rate or comparison, and so spans cells."""
     about = verdict.details[0] if verdict.claim == BOUND and verdict.details else {}
     return "claim" in about and not has_numeric_limit(Bound(**about["claim"]))
@@ -47,28 +48,20 @@ def is_law_or_comparison(verdict: Verdict) -> bool:
 
 def select_numeric_bounds(verdicts: Iterable[Verdict]) -> list[Verdict]:
     """Returns the verdicts on a user's numeric bounds, each of which is about one cell."""
-    return [each for each in verdicts if each.claim == BOUND and not is_law_or_comparison(each)]
+    return [each for each in verdicts if each.claim == BOUND and not is_series_verdict(each)]
 
 
-def judge_means(
+def evaluate_series(
     rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = remedy_text.describe_remedy
 ) -> list[Verdict]:
     """Returns the verdicts on laws and comparisons, which span several summary rows."""
     return [
-        *growth_claims.judge_laws(rows, swept, advise),
-        *comparison_claims.judge_comparisons(rows, swept, advise),
+        *growth_claims.evaluate_growth_rates(rows, swept, advise),
+        *comparison_claims.evaluate_comparisons(rows, swept, advise),
     ]
 
 
-def judge_all(
-    tables: RunTables, rows: Sequence[Row], advise: Advise = remedy_text.describe_remedy
-) -> list[Verdict]:
-    """Returns the verdicts on all claims of a run directory, whose summary the `rows` are. A claim
-    on cells that are not there stays open."""
-    return judge_sweep([judge_trial(tables, {})], rows, (), advise)
-
-
-def judge_trial(tables: RunTables, point: Mapping[str, Any]) -> JudgedTrial:
+def evaluate_thresholds(tables: RunTables, point: Mapping[str, Any]) -> TrialVerdicts:
     """Evaluates the numeric bounds of one trial. Its swept settings, `point`, are added to the
     conditions of each verdict unless these already include them."""
     verdicts, claims = [], read_bounds(tables.manifest)
@@ -82,11 +75,11 @@ def judge_trial(tables: RunTables, point: Mapping[str, Any]) -> JudgedTrial:
         for index in tables.runs["cell"].unique():
             if cell_choice.has_configuration(read_conditions(tables)[index], configuration):
                 ran.add(configuration)
-    return JudgedTrial(claims, verdicts, tables.evidence, ran)
+    return TrialVerdicts(claims, verdicts, tables.evidence, ran)
 
 
-def judge_sweep(
-    trials: Iterable[JudgedTrial],
+def combine_trials(
+    trials: Iterable[TrialVerdicts],
     rows: Sequence[Row],
     swept: Sequence[str],
     advise: Advise = remedy_text.describe_remedy,
@@ -95,7 +88,7 @@ def judge_sweep(
     then the verdicts on the numeric bounds of each trial."""
     trials = [*trials]
     on_numbers = [each for trial in trials for each in trial.on_numbers]
-    verdicts = judge_means(rows, swept, advise) + remedy_text.add_bound_remedies(
+    verdicts = evaluate_series(rows, swept, advise) + remedy_text.add_bound_remedies(
         on_numbers, rows, advise
     )
     judged = [

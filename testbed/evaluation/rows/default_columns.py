@@ -3,7 +3,13 @@
 from collections.abc import Sequence
 
 from testbed.analysis.metrics.registry import shown_in
-from testbed.evaluation.rows import cell_row, figures, load_metric
+from testbed.evaluation.rows import (
+    cell_row,
+    cell_summary,
+    equal_terms,
+    figures,
+    load_metric,
+)
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.cell_summary import is_shown_in_ms
 from testbed.evaluation.rows.figures import Figure
@@ -47,3 +53,43 @@ def choose_default_columns(rows: Sequence[Row]) -> list[Figure]:
     if (load := load_metric.choose_core_load(rows)) and load.metric == load_metric.CROSSINGS:
         shown = [load.metric if name == figures.LOAD else name for name in shown]
     return figures.columns(rows, shown)
+
+
+MIN_RUNS = 2
+"""The fewest runs for an interval."""
+
+
+def choose_load_metrics(rows: Sequence[Row]) -> list[str]:
+    """Returns one metric each for the load of the core, between top-level groups and of the busiest
+    link, as far as the `rows` have them. The busiest router is added if a core is missing or in
+    doubt."""
+    per_round = not any(cell_row.is_stream(row) or cell_summary.is_shown_in_ms(row) for row in rows)
+    per_round &= not figures.has_programs(rows)  # their periods differ
+    units = ["round", "multicast"] if per_round or figures.is_saturated(rows) else ["multicast"]
+    core = ["core_packets_per_multicast", "added_core_packets"]
+    if "round" in units:
+        # In older run directories, only the senders' traces tell runs apart.
+        core = [
+            figures.LOAD,
+            *([load_metric.CROSSINGS] if load_metric.has_crossings(rows) else []),
+            *core,
+        ]
+
+    def choose_best_metric(names: Sequence[str]) -> list[str]:
+        """Returns the first of the metrics that the most rows have, if possible with an interval
+        and on equal terms."""
+        counts = {
+            name: [cell_row.get_entry(row, name)["n"] for row in rows if name in row]
+            for name in names
+        }
+        ranks = {
+            name: (len(ns), min(ns) >= MIN_RUNS, equal_terms.is_fair_load(name, rows))
+            for name, ns in counts.items()
+            if ns
+        }
+        return [max(ranks, key=ranks.__getitem__)] if ranks else []
+
+    router, link = ([f"busiest_{kind}_packets_per_{u}" for u in units] for kind in figures.BUSIEST)
+    between = [f"between_groups_packets_per_{unit}" for unit in units]
+    places = core, between, router if load_metric.needs_busiest_router(rows) else [], link
+    return [name for names in places for name in choose_best_metric(names)]

@@ -18,7 +18,7 @@ from testbed.verdicts import load_samples
 from testbed.verdicts.verdict import REFUTED, Verdict
 
 
-def reopen_doubted(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
+def reopen_unreliable(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
     """Returns the `stored` verdicts of a run or a validation. A verdict that rests on a load
     measurement which this version doubts is replaced by a new verdict with a remedy."""
     if not (stored and run_directory.is_complete_run(run_dir)):

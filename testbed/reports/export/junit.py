@@ -81,7 +81,7 @@ def write(
             figures = {"predicted": wording.format_number(row.predicted), **figures}
         summary = ", ".join(f"{name} {text}" for name, text in figures.items() if text)
         summary = ": ".join(filter(None, [row.unit, summary]))
-        if user_claims.is_law_or_comparison(row):
+        if user_claims.is_series_verdict(row):
             summary = row.shown
             if element != _PASSED:  # "O(N) holds" alone does not read as a failure
                 reasons = "; ".join(filter(None, [wording.word(row), reasons]))

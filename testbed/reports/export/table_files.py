@@ -7,10 +7,9 @@ import io
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from testbed.evaluation.expect import user_claims
+from testbed.evaluation.entry import SweepTrial, evaluate
 from testbed.evaluation.rows import row_settings
 from testbed.evaluation.stored import stored_claims
-from testbed.evaluation.stored.run_verdicts import read_verdicts
 from testbed.records.tables import RunTables
 from testbed.reports import stored_rows
 from testbed.reports.export import table_formats
@@ -26,7 +25,7 @@ from testbed.reports.terminal.console import Terminal
 from testbed.reports.terminal.table_layout import Texts
 from testbed.summary import long_note
 from testbed.summary.answer import assembly
-from testbed.summary.answer.assembly import Answer
+from testbed.summary.answer.answer import Answer
 from testbed.summary.conditions import changed_settings, network_line
 
 _MARKUPS = {".md": table_formats.format_markdown, ".tex": table_formats.format_latex}
@@ -42,10 +41,11 @@ def format_stored(
     texts = []
     for stored in stored_rows.load(folder, chosen, loaded):
         if stored.points:
-            trials = map(user_claims.judge_trial, stored.tables, stored.points)
-            verdicts = user_claims.judge_sweep(trials, stored.rows, stored.swept)
+            verdicts = evaluate(map(SweepTrial, stored.tables, stored.points)).verdicts
+        elif stored.origin:  # an experiment of a validation
+            verdicts = ()
         else:
-            verdicts = [] if stored.origin else read_verdicts(folder, stored.tables[0])
+            verdicts = evaluate(stored.tables[0], folder, is_stored=True).verdicts
         answer = assembly.make_answer(stored.rows, verdicts, stored.swept)
         warnings = [
             *stored_claims.describe_later_claims(stored.tables[0]),

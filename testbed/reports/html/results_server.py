@@ -21,6 +21,7 @@ from testbed.errors import TestbedError, UsageError
 from testbed.records import atomic_files, listing, run_directory, unfinished
 from testbed.reports.html import list_entries, rendering
 from testbed.reports.html.list_entries import Entry
+lazy from testbed.evaluation.effects import differences
 lazy from testbed.evaluation.stored import compared_results, result_tables
 lazy from testbed.reports import html
 lazy from testbed.reports.html import content
@@ -149,7 +150,9 @@ class ResultsServer(ThreadingHTTPServer):
         paths = [run_directory.find(str(self.folder / each.path), self.folder) for each in chosen]
         with self.reading:
             groups = compared_results.read_groups(paths)
-            return html.comparison(group_comparison.compare_groups(*groups), self.address)
+            return html.comparison(
+                group_comparison.describe_groups(differences.compare_groups(*groups)), self.address
+            )
 
 
 def _render_version(run_dir: Path, home: str, _files: object) -> str:

@@ -12,7 +12,8 @@ from typing import Any
 from testbed.evaluation.effects import comparability
 from testbed.evaluation.effects.axes import RIVALS, TableCell, group_by
 from testbed.evaluation.effects.compared_measures import COVERAGE, MISSED, UNTESTED, Measure
-from testbed.evaluation.effects.contrasts import NO_TEST, CellComparison, MeasureEffect, Table
+from testbed.evaluation.effects.comparison_table import Table
+from testbed.evaluation.effects.contrasts import NO_TEST, CellComparison, MeasureEffect
 from testbed.evaluation.rows import cell_row, equal_terms, figures, row_settings, run_kinds
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect.metric_traits import PERCENTILES
@@ -28,12 +29,19 @@ from testbed.reports.terminal import (
 from testbed.reports.terminal.console import Terminal
 from testbed.reports.terminal.table_layout import Heading, Texts
 from testbed.reports.terminal.text_tables import Column
-from testbed.summary import caveat
 from testbed.summary.answer import metric_lines, sample_line
-from testbed.summary.answer.assembly import Answer, make_sentences
+from testbed.summary.answer.answer import AnnotatedTable, Answer
 from testbed.summary.answer.effect_words import format_factor, is_in_parentheses
 from testbed.summary.answer.group_comparison import Comparison
-from testbed.summary.caveat import Place
+from testbed.summary.notes import (
+    GAPS,
+    PARENTHESES,
+    PARTIAL_COSTS,
+    ROUND_LENGTH,
+    Place,
+    make_sentences,
+    select_texts,
+)
 
 MAX_CELLS = 40
 """A terminal or a notebook shows no more cells."""
@@ -68,27 +76,27 @@ def show(
         console.unbroken("\n".join(["", *lines, ""] if opening or table.kind else [*lines, ""]))
         notes = [*texts.notes, *texts.details] if details else texts.notes
         console.say("\n".join(notes).translate(signs), indent=INDENT)
-    for line in (
-        caveat.select_by_place(answer.footnotes, Place.LINE, Place.DETAILS) if answer.tables else ()
-    ):
-        console.say(line, indent=INDENT)
+    if answer.tables:
+        for line in make_sentences(select_texts(answer.footnotes, Place.LINE, Place.DETAILS)):
+            console.say(line, indent=INDENT)
 
 
 def list_opening_lines(answer: Answer) -> list[str]:
     """Returns the lines above the table, or the whole answer if it has no table."""
-    if answer.tables or answer.given_headline is not None:
-        advice = answer.advice if answer.given_headline is None else []
-        return [*filter(None, caveat.select_by_place(answer.statements, Place.LINE)), *advice]
-    lines = caveat.select_by_place(answer.statements, Place.LINE, Place.DETAILS)
+    if answer.given_headline is not None:
+        return [answer.given_headline] if answer.given_headline else []
+    if answer.tables:
+        return [*make_sentences(select_texts(answer.statements, Place.LINE)), *answer.advice]
+    lines = make_sentences(select_texts(answer.statements, Place.LINE, Place.DETAILS))
     lines[-1:] = filter(None, [" ".join([*lines[-1:], answer.caption]).strip()])
-    lines += caveat.select_by_place(answer.caveats, Place.LINE, Place.DETAILS)
+    lines += make_sentences(select_texts(answer.caveats, Place.LINE, Place.DETAILS))
     for row in (table.grid.cells[0].row for table in answer.single_cells):
         lines += bound_columns.describe_means(row)
     return lines
 
 
 def _fit_to_width(
-    table: Table, max_cells: int | None, width: int, signs: dict[int, str]
+    table: AnnotatedTable, max_cells: int | None, width: int, signs: dict[int, str]
 ) -> tuple[list[str], Texts]:
     """Lays out a table for a terminal of this width, and returns its lines and its texts. If the
     usual form is too wide, the form with the fewest lines is chosen."""
@@ -111,7 +119,7 @@ def prepare_comparison(found: Comparison) -> tuple[Answer, list[Column], list[st
     """Returns the answer, the columns and the notes that show a comparison. The columns replace the
     answer's table if the user chose metrics or that table compares nothing; otherwise they are
     empty."""
-    answer = found._answer
+    answer = found.answer
     if found.has_chosen_metrics or not any(table.lines for table in answer.tables):
         columns = text_tables.make_comparison_columns(found)
         sample = "".join(sample_line.describe_sample(table.grid) for table in answer.tables)
@@ -122,7 +130,11 @@ def prepare_comparison(found: Comparison) -> tuple[Answer, list[Column], list[st
             if period := run_kinds.describe_load_period(metric, rows):
                 notes.append(f"{label}: averaged {period}")
         return replace(answer, tables=[]), columns, notes
-    return answer, [], text_tables.list_comparison_notes(replace(found, rows=[], never=()))
+    return (
+        answer,
+        [],
+        text_tables.list_comparison_notes(replace(found, rows=[], infinite_metrics=())),
+    )
 
 
 def make_template_values(answer: Answer) -> dict[str, Any]:
@@ -146,7 +158,11 @@ def _make_comparison_columns(table: Table) -> list[Column]:
 
 
 def tabulate(
-    table: Table, max_cells: int | None = None, *, narrow: bool = False, unnamed: bool = False
+    table: AnnotatedTable,
+    max_cells: int | None = None,
+    *,
+    narrow: bool = False,
+    unnamed: bool = False,
 ) -> Texts:
     """Formats a table as texts: row labels, columns and notes. With `narrow`, non-numeric settings
     become part of the row names. With `unnamed`, a name that all rows share moves into the
@@ -177,10 +193,10 @@ def tabulate(
     ]
     signs = _choose_caveat_signs(table, cells)
     headings, footnotes, unplaced = table_footnotes.add_footnotes(
-        headings, legend, table.caveats, signs
+        headings, legend, table.notes, signs
     )
     lines, details = (
-        make_sentences(caveat.select_by_place(unplaced, p)) for p in (Place.LINE, Place.DETAILS)
+        make_sentences(select_texts(unplaced, p)) for p in (Place.LINE, Place.DETAILS)
     )
     changes = [at for at, row in enumerate(rows) if isinstance(row, Change)]
     return Texts(labels, headings, [caption, *footnotes, *lines], details, changes)
@@ -195,16 +211,20 @@ def _name_baseline(table: Table) -> str:
 def _choose_caveat_signs(table: Table, cells: Sequence[TableCell]) -> dict[str, str]:
     """Returns the sign for each subject of caveats that is no column. Gaps get "-" only if the
     cells that lack a mean are exactly the failed ones."""
-    signs = {caveat.PARENTHESES: "( )", caveat.PARTIAL_COSTS: "*"}
+    signs = {PARENTHESES: "( )", PARTIAL_COSTS: "*"}
     measures = [measure for _, measure in _order_measures(table, [cell.row for cell in cells])]
     with_gaps = {c for c in cells if any(_explain_missing_mean(m, c.row) for m in measures)}
     if with_gaps == {*table.failed}:
-        signs[caveat.GAPS] = "-"
+        signs[GAPS] = "-"
     return signs
 
 
 def _write_caption(
-    table: Table, cells: Sequence[TableCell], headings: Sequence[Heading], name: str, base: str
+    table: AnnotatedTable,
+    cells: Sequence[TableCell],
+    headings: Sequence[Heading],
+    name: str,
+    base: str,
 ) -> Iterator[str]:
     """Yields the sentences of a table's caption, which say what was run. `name` is the name that
     all rows share, if no column shows it. `base` is the name of the baseline."""
@@ -219,8 +239,8 @@ def _write_caption(
     if len(base) > _LONGEST_BASELINE and any(each.has_factors for each in headings):
         yield f"ratios are relative to {base}"
     yield from _describe_workload_and_loss(table, rows)
-    subjects = {subject for text in table.caveats for subject in caveat.as_caveat(text).about}
-    if caveat.ROUND_LENGTH in subjects or any(column.needs_round for column in columns):
+    subjects = {subject for note in table.notes for subject in note.about}
+    if ROUND_LENGTH in subjects or any(column.needs_round for column in columns):
         yield equal_terms.describe_rounds_of_rows(rows)
     if hidden := [cell.row for cell in table.failed if cell not in cells]:
         coverage = table.measures[0].shown.share(hidden[0]) if table.measures else 0
@@ -247,7 +267,9 @@ def _describe_workload_and_loss(table: Table, rows: Sequence[Row]) -> Iterator[s
 def _explain_parentheses(table: Table, rows: Rows) -> list[tuple[str, str]]:
     """Returns the legend entry for factors in parentheses, if there are any. It says "may be
     chance" only if such a factor was tested."""
-    lines = (row.line if isinstance(row, Change) else table.rivals.get(row) for row in rows)
+    lines = (
+        row.line if isinstance(row, Change) else table.against_baseline.get(row) for row in rows
+    )
     effects = [
         (line, effect)
         for line in filter(None, lines)
@@ -380,7 +402,9 @@ def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
     measures = _order_measures(table, summaries)
     for at, measure in measures:
         means = _format_means(measure, summaries)
-        lines = (table.rivals.get(row) if isinstance(row, TableCell) else None for row in rows)
+        lines = (
+            table.against_baseline.get(row) if isinstance(row, TableCell) else None for row in rows
+        )
         factors = Column(versus, [format_factor(line, at) if line else "" for line in lines])
         has_factors = any(factors.cells) and measure.kind != COVERAGE
         head = "all runs" if measure.figure.metric in PERCENTILES else "mean"

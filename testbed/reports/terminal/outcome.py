@@ -12,7 +12,7 @@ from rich.box import SIMPLE_HEAD
 from rich.table import Table
 
 from testbed.claims import registry
-from testbed.evaluation.expect.user_claims import is_law_or_comparison
+from testbed.evaluation.expect.user_claims import is_series_verdict
 from testbed.evaluation.rows import row_settings
 from testbed.evaluation.rows.cell_row import Row
 from testbed.records import merging, origin
@@ -31,6 +31,7 @@ from testbed.reports.terminal.console import Terminal
 from testbed.spelling import MAX_NAMED
 from testbed.summary import long_note
 from testbed.summary.answer import assembly
+from testbed.summary.answer.answer import Answer
 from testbed.summary.conditions import changed_settings
 from testbed.summary.verdicts import standing_lines, wording
 from testbed.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
@@ -73,7 +74,7 @@ class Outcome:
     """Whether `show` also prints the claims that the experiment's runs cannot decide."""
 
     @cached_property
-    def _answer(self) -> assembly.Answer:
+    def _answer(self) -> Answer:
         return assembly.make_answer([] if self.brief else self.summary, self.verdicts)
 
     @cached_property
@@ -242,7 +243,7 @@ class Outcome:
         return verdict_lines.describe_health(self.health["reasons"], limit)
 
     def _show_verdict_tables(self, console: Terminal) -> None:
-        shown_rows = [row for row in self._shown_verdicts if not is_law_or_comparison(row)]
+        shown_rows = [row for row in self._shown_verdicts if not is_series_verdict(row)]
         for title, rows in self._group_by_table(shown_rows).items():
             if rows:
                 columns = text_tables.make_verdict_columns("", rows)

@@ -11,7 +11,9 @@ from itertools import count
 from typing import NamedTuple
 
 from testbed.reports.terminal.table_layout import Heading
-from testbed.summary.caveat import as_caveat
+from testbed.summary.notes import (
+    Note,
+)
 
 INDENT = len("( ) ")
 """The width of the marks below a table, and the indent of each wrapped line there."""
@@ -22,14 +24,14 @@ MARKS = {"†": "^", "‡": "#", "§": "$", "¶": "@"}
 class Annotated(NamedTuple):
     headings: list[Heading]
     footnotes: list[str]
-    unplaced: list[str]
+    unplaced: list[Note]
     """The caveats that are about no column or sign of the table."""
 
 
 def add_footnotes(
     headings: Sequence[Heading],
     legend: Iterable[tuple[str, str]],
-    caveats: Iterable[str],
+    caveats: Iterable[Note],
     signs: Mapping[str, str],
 ) -> Annotated:
     """Adds footnote marks to the headings, and returns them with the footnotes and the caveats that
@@ -39,17 +41,18 @@ def add_footnotes(
     for sign, meaning in legend:
         by_mark[sign].append(meaning)
     places: defaultdict[str, set[int]] = defaultdict(set)
-    unplaced: list[str] = []
-    for caveat in map(as_caveat, caveats):
+    unplaced: list[Note] = []
+    for caveat in caveats:
+        text = caveat.short or caveat.text
         for subject in caveat.about:
             if signs.get(subject) in by_mark:
-                by_mark[signs[subject]].append(caveat)
+                by_mark[signs[subject]].append(text)
                 break
             if indices := {at for at, each in enumerate(headings) if subject in each.subjects}:
-                places[caveat] |= indices
+                places[text] |= indices
                 break
         else:
-            unplaced.append(caveat)
+            unplaced.append(replace(caveat, text=text))
     for at, heading in enumerate(headings):
         for column in heading.columns:
             for text in filter(None, (column.footnote, column.note)):

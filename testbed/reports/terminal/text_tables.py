@@ -9,7 +9,7 @@ from typing import Any
 from testbed.analysis import metrics as measures
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries.load import added_load, cost_period
-from testbed.evaluation.effects import cheapest_cell, chosen_metrics
+from testbed.evaluation.effects import cheapest_cell, chosen_metrics, differences
 from testbed.evaluation.rows import (
     cell_row,
     cell_summary,
@@ -29,7 +29,7 @@ from testbed.experiment.settings import RunSettings
 from testbed.records.fidelity.balance import NOT_CHECKED
 from testbed.reports.terminal import entry_marks
 from testbed.reports.terminal.entry_marks import TableEntry
-from testbed.summary.answer import assembly, group_comparison
+from testbed.summary.answer import assembly
 from testbed.summary.answer.group_comparison import Comparison
 from testbed.summary.verdicts import wording
 from testbed.verdicts.bounds import censoring
@@ -154,7 +154,7 @@ def make_comparison_columns(found: Comparison) -> list[Column]:
     ]
 
 
-def format_difference(row: group_comparison.Difference) -> dict[str, str]:
+def format_difference(row: differences.Difference) -> dict[str, str]:
     """Formats the numbers of one row of a comparison. If the first mean is 0, the signed difference
     is shown in place of the ratio."""
     factor = row.figure.factor
@@ -188,7 +188,9 @@ def list_comparison_notes(found: Comparison, sample: str = "") -> list[str]:
         row_count = f" ({notes.count(row.note)} of {len(notes)} rows)" if len({*notes}) > 1 else ""
         labels_by_note.setdefault(note, {})[row.label + row_count] = None
     unmatched_note = (
-        [f"Cells omitted for lack of a counterpart: {found.alone}."] if found.alone else []
+        [f"Cells omitted for lack of a counterpart: {found.unmatched_cells}."]
+        if found.unmatched_cells
+        else []
     )
     unfinished_note = "not compared where a run ended before that time"
     single_count_note = (
@@ -202,9 +204,9 @@ def list_comparison_notes(found: Comparison, sample: str = "") -> list[str]:
     return [
         *found.remarks,
         *unmatched_note,
-        *found._unmeasurable,
-        *(f"{side}: run in virtual time (clock = skip)" for side in found._skipping),
-        *(f"{figures.name_metric(name)}: {unfinished_note}" for name in found.never),
+        *found.omissions,
+        *(f"{side}: run in virtual time (clock = skip)" for side in found.in_virtual_time),
+        *(f"{figures.name_metric(name)}: {unfinished_note}" for name in found.infinite_metrics),
         *dict.fromkeys(
             f"{row.label}: {single_count_note}"
             for row in found.rows
@@ -212,7 +214,7 @@ def list_comparison_notes(found: Comparison, sample: str = "") -> list[str]:
         ),
         *(f"{', '.join(names)}: {note}" for note, names in labels_by_note.items() if note),
         *(["; ".join(filter(None, [ratio_note, sample]))] if found.rows else []),
-        *found._faults,
+        *found.faults,
     ]
 
 

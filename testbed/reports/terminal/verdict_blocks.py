@@ -23,7 +23,8 @@ from testbed.records import run_directory
 from testbed.reports.terminal import threshold_lines
 from testbed.reports.terminal.console import Terminal
 from testbed.reports.terminal.threshold_lines import VerdictLine
-from testbed.summary.answer.assembly import Answer, make_sentences
+from testbed.summary.answer.answer import Answer
+from testbed.summary.notes import make_sentences
 from testbed.summary.verdicts import wording
 from testbed.summary.verdicts.claim_text import describe_claim, describe_growth_test
 from testbed.verdicts.verdict import REFUTED, Verdict
@@ -57,7 +58,7 @@ def make_blocks(
             [*dict.fromkeys(each.remedy for each in alike if each.remedy)],
             make_sentences(sorted({*map(describe_growth_test, alike)} - {""})) if details else (),
         )
-        for alike in group_by(answer.laws, describe_claim)
+        for alike in group_by(answer.series_verdicts, describe_claim)
     ]
     of_numbers = [
         Block(

@@ -5,12 +5,11 @@ unless they are empty.
 """
 
 from collections.abc import Mapping, Sequence
-from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from testbed import claims, spelling
+from testbed import claims
 from testbed.claims.rules.real_time import is_real_time_copy
 from testbed.evaluation.effects import chosen_metrics
 from testbed.evaluation.stored import stored_claims, sweep_trials
@@ -36,18 +35,17 @@ def read_run(
     """Returns the outcome of an experiment or a script, whose tables are `stored`."""
     [tables] = later_claims.apply_claims(run_dir, [stored], expect)
     tables = chosen_metrics.with_chosen_metrics(tables, metrics) if metrics else tables
-    with spelling.in_python() if "script" in tables.manifest else nullcontext():  # for remedies
-        outcome = finish.summarize_runs(run_dir, tables, tables.manifest.get("engine", ""))
-    verdicts = [*read_built_in_verdicts(run_dir, tables), *outcome.verdicts]
+    engine = tables.manifest.get("engine", "")
+    outcome = finish.summarize_runs(run_dir, tables, engine, is_stored=True)
+    verdicts = outcome.verdicts
     notes = list_notes(run_dir, stored, {each.claim for each in verdicts})
     old = sorted(row.verdict for row in read_stored_verdicts(run_dir) if row.claim == BOUND)
     if expect:
         notes = (*stored_claims.describe_later_claims(tables), *notes)
-    elif old and old != sorted(row.verdict for row in outcome.verdicts):
+    elif old and old != sorted(row.verdict for row in outcome.bounds):
         notes = (_CORRECTED, *notes)
     return replace(
         outcome,
-        verdicts=verdicts,
         tables=claims.tables(verdicts),
         plots=_find_plots(run_dir),
         notes=notes,

@@ -1,6 +1,6 @@
-"""The sentences around a results table.
+"""Writes the sentences around a results table.
 
-`assembly` builds the `Answer`, with the footnotes of `remark_lines`. `headline` is the answer as
-one text. Each other module with `line` in its name writes one kind of line below the table.
-`differences` compares two `groups` of runs, for `testbed compare`.
+`assembly` builds the `Answer`, and `headline` returns it as one text. `cell_sentences` and
+`result_words` describe single cells, and `effect_words` the comparisons. `table_notes` and
+`remark_lines` write the caveats. `group_comparison` describes the result of `testbed compare`.
 """

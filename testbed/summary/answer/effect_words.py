@@ -12,6 +12,7 @@ from testbed.evaluation.effects.compared_measures import (
     SAME,
     UNTESTED,
 )
+from testbed.evaluation.effects.comparison_table import Table
 from testbed.evaluation.effects.contrasts import (
     FLAT,
     HIGHER,
@@ -20,7 +21,6 @@ from testbed.evaluation.effects.contrasts import (
     UNFAIR,
     CellComparison,
     MeasureEffect,
-    Table,
 )
 from testbed.evaluation.rows import figures
 from testbed.spelling import join_or_count
@@ -35,7 +35,7 @@ def describe_axes(tables: Sequence[Table]) -> str:
         axis
         for table in tables
         for line in table.lines
-        for axis in (table.rival_settings if line.axis == RIVALS else [line.axis])
+        for axis in (table.paired_settings if line.axis == RIVALS else [line.axis])
     )
     named = join_or_count([nouns.get(axis, axis) for axis in axes] or ["nothing"], "settings")
     return f"the effects of {named}"

@@ -9,7 +9,6 @@ main comparison of the effects is a sentence in one fixed wording:
 
 from collections.abc import Sequence
 
-from testbed.evaluation.effects import contrasts
 from testbed.evaluation.rows.cell_row import Row
 from testbed.summary.answer import assembly
 from testbed.verdicts.verdict import Verdict
@@ -19,12 +18,8 @@ def make_headline(
     rows: Sequence[Row],
     verdicts: Sequence[Verdict] = (),
     swept: Sequence[str] = (),
-    gaps: contrasts.Gaps | None = None,
 ) -> str:
-    """Returns the findings of a result as one text. If the experiment has bounds, they begin with
-    whether these are kept. Without rows, they sum up the verdicts.
-
-    Rows of a sweep also have the `swept` settings. `gaps` are differences between two rivals that
-    the caller has already judged, by metric and size. They replace the headline's own tests.
-    """
-    return assembly.make_answer(rows, verdicts, swept, gaps).headline
+    """Returns the findings of a result as one text. If the experiment has thresholds, it begins
+    with their verdicts. Without rows, it summarizes the verdicts. Rows of a sweep also have the
+    `swept` settings."""
+    return assembly.make_answer(rows, verdicts, swept).headline

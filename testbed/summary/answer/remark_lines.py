@@ -16,7 +16,14 @@ from testbed.experiment.probes import recurring_timers
 from testbed.experiment.probes.steady_state import LONG_RUN_ROUNDS
 from testbed.spelling import MAX_NAMED, join_or_count, join_words
 from testbed.summary.answer import metric_lines, result_words
-from testbed.summary.caveat import GAPS, MISSING_LOADS, ROUND_LENGTH, Caveat, Place
+from testbed.summary.notes import (
+    GAPS,
+    MISSING_LOADS,
+    ROUND_LENGTH,
+    Note,
+    Place,
+    make_detail,
+)
 
 _MS_PER_S = 1e3
 _USUAL_LATE_MS, _LATE_SHARE = 10, 0.02
@@ -85,21 +92,15 @@ _OMISSIONS = {
 """The sentence and the remedy for each entry of a row's `interval_omits`."""
 
 
-def describe_faults(
-    rows: Sequence[Row], shown: Figures, swept: Sequence[str], *, with_missed: bool = True
-) -> list[str]:
-    """Returns sentences on the faults, and on the hosts that they removed. `with_missed` also
-    counts the missed hosts, which a table has in a column instead."""
-    judged = [*filter(figures.has_result, rows)]
-    has_removed = any(map(figures.removed, judged))
-    hosts = [_describe_removed_hosts(judged, shown, with_missed=with_missed)] if has_removed else []
+def describe_faults(rows: Sequence[Row], shown: Figures, swept: Sequence[str]) -> list[Note]:
+    """Returns notes on the faults, and on the hosts that they removed."""
+    results = [*filter(figures.has_result, rows)]
+    counts = [_count_removed_hosts(results, shown)] if any(map(figures.removed, results)) else []
     # If the runs ended during the fault, a remark says that instead.
-    is_cut = any(figures.hosts("cut_off", r) and not r.get("runs_within_fault") for r in judged)
-    evident = bool(hosts) and not is_cut
-    return [
-        *_describe_each_fault(rows, varied.label_rows(rows, swept), shown, evident=evident),
-        *hosts,
-    ]
+    is_cut = any(figures.hosts("cut_off", r) and not r.get("runs_within_fault") for r in results)
+    is_evident = bool(counts) and not is_cut
+    names = varied.label_rows(rows, swept)
+    return [*_describe_each_fault(rows, names, shown, is_evident=is_evident), *counts]
 
 
 def describe_limits(
@@ -108,7 +109,7 @@ def describe_limits(
     explained: Sequence[Row],
     shown: Figures,
     swept: Sequence[str],
-) -> Iterator[str]:
+) -> Iterator[Note]:
     """Yields caveats on the results, such as stopped runs and unequal rounds. The caveats on times
     cover only the `answered` rows, which the headline mentions. The `explained` rows already have a
     sentence on why they missed hosts."""
@@ -121,7 +122,7 @@ def describe_limits(
             if len(void) == 1
             else f" of {len(void)} cells"
         )
-        yield f"no run{cells} is valid"
+        yield Note(f"no run{cells} is valid")
     if shown.topic is figures.SINGLE and figures.has_programs(rows):
         yield from _describe_program_counts(rows, names)
     if answered:
@@ -182,7 +183,7 @@ def find_slowest_timer(rows: Sequence[Row]) -> dict[str, Any] | None:
     return max(timers, key=itemgetter("period_rounds"), default=None)
 
 
-def describe_causes(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[str]:
+def describe_causes(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[Note]:
     """Yields sentences that count the runs with a possible cause of missed hosts or of a distorted
     time."""
     for field, sentence in _CAUSES.items():
@@ -190,9 +191,9 @@ def describe_causes(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[str]:
             runs = _format_runs(rows, varied.label_rows(rows, swept), counts)
             text = sentence.format(runs=runs, dead=_name_dead_hosts(rows))
             if field == "runs_with_second_delivery":
-                yield Caveat(text, "rounds_to_all", "seconds_to_all")
+                yield make_detail(text, "rounds_to_all", "seconds_to_all")
             else:
-                yield Caveat(text, GAPS, COVERAGE, otherwise=Place.LINE)
+                yield Note(text, about=(GAPS, COVERAGE))
 
 
 def explain_misses(rows: Sequence[Row], shown: Figures, among: Sequence[Row]) -> str:
@@ -211,6 +212,19 @@ def explain_misses(rows: Sequence[Row], shown: Figures, among: Sequence[Row]) ->
         horizons = result_words.describe_horizons(stopped)
         causes.append(f"{count:,} of {runs} ended at {key}, after {horizons}")
     return result_words.join_clauses(causes)
+
+
+def _count_removed_hosts(rows: Sequence[Row], shown: Figures) -> Note:
+    """Returns the note on removed and missed hosts. A table has a column for the missed ones."""
+    # The sentence on a single cell that missed hosts has the same counts.
+    is_described = len(rows) == 1 and row_results.has_figures(rows[0], shown)
+    is_stated = is_described and shown.topic is figures.SINGLE and not shown.is_whole(rows[0])
+    return Note(
+        _describe_removed_hosts(rows, shown, with_missed=True),
+        Place.HEADLINE if is_stated else Place.LINE,
+        about=(COVERAGE, TIME),
+        short=_describe_removed_hosts(rows, shown, with_missed=False),
+    )
 
 
 def _describe_removed_hosts(rows: Sequence[Row], shown: Figures, *, with_missed: bool) -> str:
@@ -233,11 +247,7 @@ def _describe_removed_hosts(rows: Sequence[Row], shown: Figures, *, with_missed:
             parts.append(f"{count} {predicate}")
     mean = " on average" if figures.vary(states, rows) else ""
     hosts = figures.span(sizes, max(sizes))
-    text = f"of the {hosts} hosts,{mean} {join_or_count(parts)} at the end"
-    # The sentence on a single cell that missed hosts has the same counts.
-    is_described = len(rows) == 1 and row_results.has_figures(rows[0], shown)
-    is_stated = is_described and shown.topic is figures.SINGLE and not shown.is_whole(rows[0])
-    return Caveat(text, COVERAGE, TIME, otherwise=Place.HEADLINE if is_stated else Place.LINE)
+    return f"of the {hosts} hosts,{mean} {join_or_count(parts)} at the end"
 
 
 def _name_dead_hosts(rows: Sequence[Row]) -> str:
@@ -245,10 +255,10 @@ def _name_dead_hosts(rows: Sequence[Row]) -> str:
 
 
 def _describe_each_fault(
-    rows: Sequence[Row], names: Sequence[str], shown: Figures, *, evident: bool
-) -> Iterator[str]:
+    rows: Sequence[Row], names: Sequence[str], shown: Figures, *, is_evident: bool
+) -> Iterator[Note]:
     """Yields sentences that name each kind of fault once, and say if it came too late. With
-    `evident`, a count of dead hosts is shown, so a sole fault that came in time is not named."""
+    `is_evident`, a count of dead hosts is shown, so a sole fault that came in time is not named."""
     late: dict[tuple[str, str], list[str]] = {}
     counts = [comparability.count_runs_with_late_faults(row, shown) for row in rows]
     for when, kind in sorted({key for each in counts for key in each}):
@@ -257,10 +267,10 @@ def _describe_each_fault(
     kinds = dict.fromkeys(kind for row in rows for kind in row.get("fault_kinds", ()))
     timely = [kind for kind in kinds if not any(kind in faults for faults in late.values())]
     for (sentence, runs), faults in late.items():
-        yield sentence.format(runs=runs, faults=_name_faults(faults))
-    if not all(KINDS[kind].lifts for kind in timely) and not (evident and len(kinds) == 1):
+        yield Note(sentence.format(runs=runs, faults=_name_faults(faults)))
+    if not all(KINDS[kind].lifts for kind in timely) and not (is_evident and len(kinds) == 1):
         text = f"the experiment {'also ' if late else ''}has {_name_faults(timely)}"
-        yield Caveat(text, otherwise=Place.HEADLINE)
+        yield Note(text, Place.HEADLINE)
 
 
 def _name_faults(faults: Sequence[str]) -> str:
@@ -269,7 +279,7 @@ def _name_faults(faults: Sequence[str]) -> str:
 
 def _describe_stopped_runs(
     rows: Sequence[Row], names: Sequence[str], explained: Sequence[Row]
-) -> Iterator[str]:
+) -> Iterator[Note]:
     stopped = [figures.stopped(row, rows) for row in rows]
     if not {*map(id, compress(rows, stopped))} <= {*map(id, explained)}:
         first, *_ = own = [*compress(rows, stopped)]
@@ -277,24 +287,26 @@ def _describe_stopped_runs(
         horizons = result_words.describe_horizons(own)
         missing = f"{horizons} after the {start}, deliveries were still missing"
         key = "duration_s" if first.get("duration_s") else "horizon_rounds"
-        yield f"{_format_runs(rows, names, stopped)} ended at {key}: {missing}"
+        yield Note(f"{_format_runs(rows, names, stopped)} ended at {key}: {missing}")
 
 
 def _describe_endings(
     rows: Sequence[Row], names: Sequence[str], explained: Sequence[Row], shown: Figures
-) -> Iterator[str]:
+) -> Iterator[Note]:
     """Yields caveats on runs that ended too early or otherwise do not show what was asked."""
     for field, sentence in _ENDINGS.items():
         if any(counts := [cell_row.get_field(row, field, 0) for row in rows]):
             text = sentence.format(runs=_format_runs(rows, names, counts))
             if field == "runs_with_restarted_receiver" and shown.topic is figures.MEMBERS:
-                text = Caveat(text, figures.STREAM.metric)  # the usual columns are about reports
-            yield text
+                # The default columns are about failure reports.
+                yield make_detail(text, figures.STREAM.metric)
+            else:
+                yield Note(text)
     if abandoned := sum(row.get("abandoned_runs", 0) for row in rows):
         runs = f"{abandoned:,} runs that were" if abandoned > 1 else "1 run that was"
-        yield f"the means omit {runs} still spreading, so they may be too favourable"
+        yield Note(f"the means omit {runs} still spreading, so they may be too favourable")
     if any(row.get("has_endless_churn") and row["runs_with_second_delivery"] for row in rows):
-        yield (
+        yield Note(
             "the churn never ends (for_rounds is not set), so this time and the costs grow with "
             "horizon_rounds"
         )
@@ -303,12 +315,14 @@ def _describe_endings(
     has_reports = shown.topic is figures.MEMBERS or cell_row.is_stream(rows[0])
     if any(due) and has_reports and not is_explained:
         remedy = result_words.suggest_longer_runs(rows)
-        yield f"{_format_runs(rows, names, due)} ended with failure reports outstanding; {remedy}"
+        yield Note(
+            f"{_format_runs(rows, names, due)} ended with failure reports outstanding; {remedy}"
+        )
     window = figures.figure("window_rounds")
     silent = [healthy(row) if window.mean(row).value == 0 else 0 for row in rows]
     if figures.is_saturated(rows) and any(silent):
         keys = "see retention and warmup_rounds"
-        yield f"no host sent after the warm-up in {_format_runs(rows, names, silent)}; {keys}"
+        yield Note(f"no host sent after the warm-up in {_format_runs(rows, names, silent)}; {keys}")
 
 
 def _format_runs(rows: Sequence[Row], names: Sequence[str], counts: Sequence[int]) -> str:
@@ -339,11 +353,11 @@ def _describe_common_settings(
     return words, cells
 
 
-def _describe_program_counts(rows: Sequence[Row], names: Sequence[str]) -> Iterator[str]:
+def _describe_program_counts(rows: Sequence[Row], names: Sequence[str]) -> Iterator[Note]:
     """Yields caveats on programs whose load is not measurable, or was cut short although every host
     was reached."""
     for text in metric_lines.explain_unmeasurable_loads(rows):
-        yield Caveat(text, MISSING_LOADS, otherwise=Place.LINE)
+        yield Note(text, about=(MISSING_LOADS,))
     cut = [
         row["runs_cut_short"]
         if cell_row.is_program(row)
@@ -353,17 +367,17 @@ def _describe_program_counts(rows: Sequence[Row], names: Sequence[str]) -> Itera
         for row in rows
     ]
     if any(cut):
-        yield (
+        yield Note(
             f"the packet count was cut short in {_format_runs(rows, names, cut)}: the traffic had "
             "not returned to its idle rate; if the program ever stops, raise horizon_rounds"
         )
 
 
-def explain_bound_on_reach(rows: Sequence[Row]) -> Iterator[str]:
+def explain_bound_on_reach(rows: Sequence[Row]) -> Iterator[Note]:
     """Yields a caveat if a bound on `reach` also counts hosts that a fault removed."""
     struck = filter(figures.removed, rows)
     if any(bound["metric"] == "reach" for row in struck for bound in row.get("bounds", ())):
-        yield "the bound on reach also counts the hosts that a fault removed"
+        yield Note("the bound on reach also counts the hosts that a fault removed")
 
 
 def describe_false_convictions(rows: Sequence[Row]) -> Iterator[str]:
@@ -374,7 +388,7 @@ def describe_false_convictions(rows: Sequence[Row]) -> Iterator[str]:
         yield f"the hosts of {names} made a mean of {figure.say(figures.span(means))}"
 
 
-def _describe_rounds(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
+def _describe_rounds(rows: Sequence[Row], shown: Figures) -> Iterator[Note]:
     """Yields a caveat if the rows' rounds differ in length, or if only some rows have rounds. For a
     time in rounds, it does so only if some row was given a length, and another's is "auto" or a
     program's period. Yields nothing without a time, or if all rows fell short."""
@@ -387,20 +401,20 @@ def _describe_rounds(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
         is_given = any(row.get("given_round_s") for row in rows)
         is_due = is_given and equal_terms.rounds_distort("seconds_to_all", rows)
     if is_due:
-        yield Caveat(equal_terms.describe_rounds_of_rows(rows), ROUND_LENGTH)
+        yield make_detail(equal_terms.describe_rounds_of_rows(rows), ROUND_LENGTH)
 
 
-def _describe_lateness(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
+def _describe_lateness(rows: Sequence[Row], shown: Figures) -> Iterator[Note]:
     """Yields a caveat if waits for a processor are a noticeable part of times in milliseconds."""
     if shown.time and shown.time.factor == _MS_PER_S:
         late_ms, time_ms = max(
             (_MS_PER_S * row.get("receive_p99_s", 0), shown.time.mean(row).value) for row in rows
         )
         if late_ms >= max(_USUAL_LATE_MS, _LATE_SHARE * time_ms):
-            yield f"the times include waiting for a CPU: {late_ms:,.0f} ms per hop at p99"
+            yield Note(f"the times include waiting for a CPU: {late_ms:,.0f} ms per hop at p99")
 
 
-def _describe_backlog(rows: Sequence[Row]) -> Iterator[str]:
+def _describe_backlog(rows: Sequence[Row]) -> Iterator[Note]:
     """Yields a caveat on bytes that hosts had sent, but that their links had not yet carried."""
     waiting_kb = [
         equal_terms.compute_backlog_per_host(row) / 1e3
@@ -412,7 +426,7 @@ def _describe_backlog(rows: Sequence[Row]) -> Iterator[str]:
         is_stopped = any(row.get("runs_cut_short") or row.get("stopped_runs") for row in rows)
         key = "horizon_rounds" if is_stopped else "linger_rounds"
         waited = f"{amount} was still queued at the end"
-        yield f"the byte count is incomplete: {waited}; raise {key}"
+        yield Note(f"the byte count is incomplete: {waited}; raise {key}")
 
 
 def _name_busiest(row: Row) -> Iterator[str]:

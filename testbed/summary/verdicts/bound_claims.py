@@ -4,19 +4,15 @@
 """
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from testbed.evaluation.expect import remedy_text
 from testbed.evaluation.expect.remedy_text import describe_bound_remedy
 from testbed.evaluation.rows import row_settings
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.cell_summary import summarize_cells
-from testbed.records.tables import RunTables
 from testbed.summary.verdicts import wording
 from testbed.summary.verdicts.claim_text import format_threshold
-from testbed.verdicts.bounds import thresholds
 from testbed.verdicts.verdict import REFUTED, Verdict
 
 WORST_FIRST = ("refuted", "open", "holds")
@@ -93,16 +89,6 @@ def summarize_bounds(
             _attach_verdicts(cells, stored),
             [*filter(None, dict.fromkeys(remedies))],
         )
-
-
-def summarize_selection(tables: RunTables, cells: Collection[int]) -> list[BoundSummary]:
-    """Evaluates the bounds of a result, and summarizes them for the cells with these indices."""
-    rows = summarize_cells(tables)
-    verdicts = []
-    for verdict in thresholds.evaluate(tables, rows):
-        if details := tuple(each for each in verdict.details if each["cell"] in cells):
-            verdicts.append(replace(verdict, details=details))
-    return [*summarize_bounds([row for row in rows if row["cell"] in cells], verdicts)]
 
 
 def _attach_verdicts(cells: Sequence[CellVerdict], stored: Sequence[Verdict]) -> list[CellVerdict]:

@@ -280,7 +280,7 @@ def summarize_claims(rows: Sequence[Verdict]) -> str:
     still open.` If there is only one claim, it also says what the runs showed against its title."""
     standings = registry.standings(rows)
     bounds = [row for row in rows if row.claim == BOUND]
-    clauses = [_summarize_bounds(bounds)] if bounds else []
+    clauses = [count_bound_verdicts(bounds)] if bounds else []
     for one, several in STANDINGS.items():
         if names := [each.id for each in standings if each.word == one and not each.own]:
             status = several if len(names) > 1 else claim_standing.LABELS.get(one, one)
@@ -328,7 +328,7 @@ def select_emulated(rows: Sequence[Verdict]) -> list[Verdict]:
     return [row for row in rows if row.evidence == "emulated" and row.verdict != NOT_RUN]
 
 
-def _summarize_bounds(bounds: Sequence[Verdict]) -> str:
+def count_bound_verdicts(bounds: Sequence[Verdict]) -> str:
     """Says how many of the experiment's bounds hold: `2 of 3 bounds are kept, 1 is broken`."""
     words = {REFUTED: "broken", INCONCLUSIVE: "still open"}
     counts = {word: sum(row.verdict == each for row in bounds) for each, word in words.items()}

@@ -12,12 +12,13 @@ from testbed.analysis.queries import cell_choice
 from testbed.analysis.queries.conditions import Conditions
 from testbed.evaluation.effects import cheapest_cell, row_results
 from testbed.evaluation.effects.axes import Grid, group_by
-from testbed.evaluation.expect import user_claims
+from testbed.evaluation.entry import Evaluation
 from testbed.evaluation.rows import cell_row, figures, run_kinds
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect.bound import Bound, set_limit
 from testbed.spelling import join_or_count
 from testbed.summary.verdicts import bound_claims, wording
+from testbed.summary.verdicts.cheapest_line import describe_cheapest
 from testbed.summary.verdicts.claim_text import describe_claim, limits_share_of_runs, word_claim
 from testbed.verdicts.verdict import REFUTED, Verdict
 
@@ -78,7 +79,7 @@ def _judge_means(rows: Sequence[Row]) -> Iterator[Verdict]:
     the settings of another one is judged by itself."""
     numbered = (cell_row.merge(row, {"cell": at}) for at, row in enumerate(rows))
     for layer in zip_longest(*group_by(numbered, lambda row: repr(row["settings"]))):
-        yield from user_claims.judge_means([*filter(None, layer)])
+        yield from Evaluation([*filter(None, layer)]).series_verdicts
 
 
 def find_bound(claim: Claim, row: Row) -> Bound | None:
@@ -125,5 +126,5 @@ def find_cheapest(rows: Sequence[Row]) -> Iterator[tuple[int, str]]:
     for own in run_kinds.split_for_answer(rows).values():
         grid = Grid(own)
         if choice := cheapest_cell.choose_cheapest_cell(grid, row_results.choose_figures(own)):
-            conditions = grid.conditions(choice.rivals, with_size=True)
-            yield rows.index(choice.row), f"{conditions}, {choice.text}"
+            conditions = grid.conditions(choice.candidates, with_size=True)
+            yield rows.index(choice.row), f"{conditions}, {describe_cheapest(choice)}"

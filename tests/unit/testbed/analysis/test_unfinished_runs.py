@@ -11,9 +11,9 @@ import pytest
 
 import testbed
 from testbed import Result
+from testbed.evaluation.effects import differences
 from testbed.evaluation.effects.groups import Group
 from testbed.reports.terminal import text_tables
-from testbed.summary.answer import group_comparison
 
 pytestmark = pytest.mark.long
 
@@ -175,7 +175,7 @@ def test_networks_from_files_are_compared_at_each_size(simulate: Simulate, tmp_p
     (file := tmp_path / "regions.csv").write_text("rtt_ms,a,b\na,2,20\nb,20,2\n")
     one, other = (simulate(nodes=[4, 8], topology=name) for name in (str(file), "two_subnets"))
     groups = (Group("", each.tables) for each in (one, other))
-    assert {row.nodes for row in group_comparison.compare_groups(*groups).rows} == {4, 8}
+    assert {row.nodes for row in differences.compare_groups(*groups).rows} == {4, 8}
 
 
 @pytest.mark.ci_cases(1)

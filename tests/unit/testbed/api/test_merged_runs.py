@@ -14,7 +14,7 @@ def result(tmp_path_factory):
     settings = {"protocols": "push", "nodes": 4, "repeats": 2, "dead_ratio": [0, 0.25]}
     results = tmp_path_factory.mktemp("results")
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("testbed.runner.finish.judge_claims", lambda _: [])
+        patch.setattr("testbed.runner.finish.evaluate_built_in_claims", lambda _: [])
         return testbed.simulate("latency", seed=1, plots=False, results=results, **settings)
 
 

@@ -14,6 +14,7 @@ from testbed.analysis.queries import fault_draws
 from testbed.analysis.stats.clustered import ClusteredProportion
 from testbed.analysis.stats.estimates import Proportion
 from testbed.errors import Notice
+from testbed.evaluation.effects import differences
 from testbed.evaluation.effects.groups import Group
 from testbed.evaluation.rows import cell_summary, figures
 from testbed.experiment.plan.batches import batches
@@ -21,7 +22,6 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner.simulation import events
 from testbed.runner.stored.stored_result import StoredResult
-from testbed.summary.answer import group_comparison
 from testbed.verdicts.bounds import thresholds
 
 pytestmark = pytest.mark.long
@@ -84,7 +84,7 @@ def test_table_and_compare_have_the_scatter_of_draws(four_draws: RunTables) -> N
         estimate = figures.figure(name).mean(row).estimate
         assert (estimate.se, estimate.df) == pytest.approx((scipy.stats.sem(means), 3))
         group = Group("all", four_draws)
-        compared = group_comparison._collect_samples(group, [name])[0, name].estimate
+        compared = differences._collect_samples(group, [name])[0, name].estimate
         expected = means.mean(), scipy.stats.sem(means), 3
         assert (compared.value, compared.se, compared.df) == pytest.approx(expected)
 

@@ -10,11 +10,12 @@ import pytest
 
 from testbed import claims
 from testbed.analysis.queries import notes, polling
+from testbed.evaluation.effects import differences
 from testbed.evaluation.rows import cell_summary
 from testbed.experiment.expect.bound import Bound
 from testbed.records.tables import RunTables
 from testbed.reports.export import table_csv
-from testbed.summary.answer import assembly, group_comparison
+from testbed.summary.answer import assembly
 from testbed.verdicts.bounds import thresholds
 from tests import synthetic
 from tests.unit.testbed.summary.answer.test_headline import row
@@ -46,9 +47,7 @@ def test_a_factor_needs_a_wait_that_is_small_beside_time_and_gap(time, wait, cha
     answer = assembly.make_answer(rows)
     assert answer.effects[0]["text"].endswith(change or "not comparable")
     assert ("of mine are overestimated by up to ask_s = 0.5 s" in answer.headline) == bool(wait)
-    assert group_comparison._assess_comparability("rounds_to_all", rows)["comparable"] == bool(
-        change
-    )
+    assert differences._assess_comparability("rounds_to_all", rows)["comparable"] == bool(change)
 
 
 def test_the_csv_file_keeps_the_warnings_on_its_figures(tmp_path: Path) -> None:

@@ -103,7 +103,7 @@ def edit_cells(run_dir: Path, edit) -> None:
 @pytest.mark.parametrize("case", CLAIMS)
 def test_a_later_claim_gets_the_same_verdict_as_one_stated_in_advance(case, monkeypatch) -> None:
     # Built-in claims take most of the time, and do not affect the user's claims.
-    monkeypatch.setattr("testbed.runner.finish.judge_claims", lambda _: [])
+    monkeypatch.setattr("testbed.runner.finish.evaluate_built_in_claims", lambda _: [])
     experiment, settings, claims = CLAIMS[case]
     stated = testbed.simulate(experiment, expect=claims, **settings, **QUIET)
     plain = testbed.simulate(experiment, **settings, **QUIET)

@@ -22,14 +22,14 @@ def test_chosen_metrics_that_move_the_baseline_take_no_comparison_away() -> None
     assert {*usual} < {*own} and len(own) == len({*own})
 
 
-def test_chosen_metrics_only_add_to_the_effects_and_the_headline() -> None:
+def test_chosen_metrics_add_to_the_effects_and_replace_the_measures_of_the_headline() -> None:
     rows = [row(name, 9, rounds_to_all=x, last_hop=x) for name, x in (("push", 4), ("pull", 8))]
     usual = assembly.make_answer(rows)
     own = assembly.make_answer(
         [each | {"chosen_metrics": ["last_hop", "rounds_to_all"]} for each in rows]
     )
     assert own.effects[:-1] == usual.effects and own.effects[-1]["metric"] == "last_hop"
-    assert own.headline.startswith(f"{usual.headline} ")
+    assert own.headline.count("Pull against push") == 1 and "last_hop was 8" in own.headline
     assert [each.alpha for each in own.tables[0].measures] == pytest.approx([0.0225, 0.025])
 
 

@@ -6,9 +6,8 @@ import pytest
 from matplotlib.text import Text
 
 import testbed
-from testbed.evaluation.effects import cheapest_cell, comparability, pareto
+from testbed.evaluation.effects import cheapest_cell, comparability, differences, pareto
 from testbed.evaluation.rows import figures
-from testbed.summary.answer import group_comparison
 from testbed.verdicts.verdict import SUPPORTED
 from tests.unit.testbed.summary.answer.test_headline import row
 
@@ -39,7 +38,7 @@ def test_all_outputs_agree_with_the_table(tmp_path: Path, experiment: str, metri
     (file := tmp_path / "case.toml").write_text(experiment)
     result = testbed.simulate(file, seed=1, metrics=metric, results=tmp_path, plots=False)
     assert "not comparable" in result.headline.lower()
-    assert not group_comparison._assess_comparability(metric, result.summary)["comparable"]
+    assert not differences._assess_comparability(metric, result.summary)["comparable"]
     assert "not comparable" in next(tmp_path.rglob("table.csv")).read_text()
     figure = figures.figure(metric)
     rivals = [pareto.Rival(row, {metric: figure.mean(row)}) for row in result.summary]
@@ -56,7 +55,7 @@ def test_a_cell_that_a_fault_came_too_late_for_is_not_the_cheapest(late_runs, is
         for name, cost, late in (("push", 4, late_runs), ("pull", 8, 0))
     }
     found = cheapest_cell.find_cheapest(rivals, figures.of([*rivals.values()]))
-    assert (found is not None and "is push" in found[1]) == is_named
+    assert (found is not None and found.name == "push") == is_named
 
 
 @pytest.mark.parametrize("has_timer", [False, True])
@@ -66,7 +65,7 @@ def test_a_load_that_a_timer_biases_beats_no_rival(has_timer) -> None:
     if has_timer:
         rows["push"]["slow_timer"] = {"name": "sync", "period_rounds": 60, "needs": {"rounds": 120}}
     found = cheapest_cell.find_cheapest(rows, figures.of([*rows.values()]))
-    assert (found is not None and "is push" in found[1]) != has_timer
+    assert (found is not None and found.name == "push") != has_timer
     means = [{"traffic": figures.figure("traffic").mean(each)} for each in rows.values()]
     assert pareto.find_unbeaten([*map(pareto.Rival, rows.values(), means)]) == [True, has_timer]
 

@@ -12,6 +12,7 @@ from scipy.stats import binom
 
 import testbed
 from testbed.analysis.stats import estimates
+from testbed.evaluation.effects import differences
 from testbed.evaluation.effects.groups import Group
 from testbed.records.tables import RunTables
 from testbed.reports.html import run_page
@@ -33,13 +34,12 @@ def drawn(seed: int, **columns: Any) -> RunTables:
 
 def test_runs_that_take_twice_as_long_are_higher_at_each_size() -> None:
     slow = Group("b", drawn(2, stretch=2.0, loss_ratio=0.5))
-    found = group_comparison.compare(Group("a", drawn(1)), slow, TIME)
+    found = group_comparison.describe_groups(differences.compare(Group("a", drawn(1)), slow, TIME))
     assert found.changed == {"loss_ratio": (0.0, 0.5)}
     assert [(row.nodes, row.verdict) for row in found.rows] == [
-        (nodes, group_comparison.HIGHER) for nodes in (8, 16, 32)
+        (nodes, differences.HIGHER) for nodes in (8, 16, 32)
     ]
     assert all(0 < row.low < row.difference < row.high for row in found.rows)
-    assert found.sentence == "b against a: rounds to all higher."
 
 
 @pytest.mark.thorough
@@ -49,26 +49,30 @@ def test_chance_alone_is_a_difference_in_few_comparisons() -> None:
     pairs = [(a, b) for n, a in enumerate(tables) for b in tables[n + 1 :]][:40]
     wrong = 0
     for a, b in pairs:
-        rows = group_comparison.compare(Group("a", a), Group("b", b), TIME).rows
+        rows = group_comparison.describe_groups(
+            differences.compare(Group("a", a), Group("b", b), TIME)
+        ).rows
         assert len(rows) == 3
-        wrong += any(
-            row.verdict in (group_comparison.HIGHER, group_comparison.LOWER) for row in rows
-        )
+        wrong += any(row.verdict in (differences.HIGHER, differences.LOWER) for row in rows)
     assert wrong <= 6
 
 
 def test_a_size_that_one_run_alone_has_is_left_out_and_counted() -> None:
     one, other = drawn(1), drawn(2)
     fewer = dataclasses.replace(other, runs=other.runs[other.runs["nodes"] != 16])
-    found = group_comparison.compare(Group("a", one), Group("b", fewer), TIME)
-    assert ([row.nodes for row in found.rows], found.alone) == ([8, 32], 1)
+    found = group_comparison.describe_groups(
+        differences.compare(Group("a", one), Group("b", fewer), TIME)
+    )
+    assert ([row.nodes for row in found.rows], found.unmatched_cells) == ([8, 32], 1)
 
 
 def test_a_time_that_one_side_never_reaches_is_named_and_not_compared() -> None:
     short = {"push": synthetic.push_for_one_round}
     broken = Group("b", synthetic.latency((32,), 12, protocols=short))
-    found = group_comparison.compare(Group("a", drawn(1)), broken, (*TIME, "residue"))
-    assert found.never == TIME
+    found = group_comparison.describe_groups(
+        differences.compare(Group("a", drawn(1)), broken, (*TIME, "residue"))
+    )
+    assert found.infinite_metrics == TIME
     assert [(row.metric, row.verdict) for row in found.rows] == [("residue", "higher")]
 
 
@@ -82,13 +86,10 @@ def test_a_time_that_one_side_never_reaches_is_named_and_not_compared() -> None:
 )
 def test_a_verdict_follows_from_the_interval(first, second, word) -> None:
     means = (estimates.mean(np.array(values, float)) for values in (first, second))
-    estimate = group_comparison._estimate_difference(*means)
+    estimate = differences._estimate_difference(*means)
     (step,) = estimates.holm([estimate.p_outside(0, 0)], 1)
     interval = estimate.interval(1 - step.alpha)
-    assert (
-        group_comparison._classify_difference(interval, float(np.mean(first)), step.rejected)
-        == word
-    )
+    assert differences._classify_difference(interval, float(np.mean(first)), step.rejected) == word
 
 
 @pytest.mark.thorough
@@ -108,7 +109,7 @@ def test_table_and_headline_have_the_same_units_and_each_interval_its_level(tmp_
         )
         for name in ("false", "true")
     )
-    found = group_comparison.compare_groups(one, other)
+    found = group_comparison.describe_groups(differences.compare_groups(one, other))
     table = {column.head: column.cells for column in text_tables.make_comparison_columns(found)}
     assert "traffic" not in table["metric"] and "ms to all" in table["metric"]
     place = table["metric"].index("ms to all")
@@ -123,8 +124,10 @@ def simulated(folder: Path, **settings: Any) -> RunTables:
 
 
 def of_protocols(tables: RunTables) -> group_comparison.Comparison:
-    return group_comparison.compare_groups(
-        *(Group(name, tables, name) for name in ("push", "topology_aware"))
+    return group_comparison.describe_groups(
+        differences.compare_groups(
+            *(Group(name, tables, name) for name in ("push", "topology_aware"))
+        )
     )
 
 
@@ -136,7 +139,7 @@ def test_the_loads_of_core_and_busiest_link_are_compared(tmp_path, router) -> No
     topology = "two_subnets" if router == "core" else str(regions)
     *_, core, link = of_protocols(simulated(tmp_path, topology=topology, repeats=12)).rows
     assert core.label.startswith(router) and link.label == "busiest link per round"
-    assert core.verdict == link.verdict == group_comparison.LOWER
+    assert core.verdict == link.verdict == differences.LOWER
 
 
 @pytest.mark.ci_cases(1)
@@ -144,7 +147,9 @@ def test_the_loads_of_core_and_busiest_link_are_compared(tmp_path, router) -> No
 def test_a_default_core_is_compared_by_its_routers(tmp_path, core, changed) -> None:
     given = {"topology": "hierarchy", "protocols": ["push"]}
     default, named = simulated(tmp_path, **given), simulated(tmp_path, core=core, **given)
-    found = group_comparison.compare(Group("a", default), Group("b", named), TIME)
+    found = group_comparison.describe_groups(
+        differences.compare(Group("a", default), Group("b", named), TIME)
+    )
     assert (found.changed, len(found.rows)) == (changed, 1)
 
 
@@ -161,8 +166,8 @@ def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
     together = pool_batches(tables)
     comparison = of_protocols(dataclasses.replace(tables, batches=together))
     *_, core, link = comparison.rows
-    assert core.verdict == group_comparison.LOWER
-    assert link.first > link.second and link.verdict == group_comparison.OPEN
+    assert core.verdict == differences.LOWER
+    assert link.first > link.second and link.verdict == differences.OPEN
     assert text_tables.make_comparison_columns(comparison)[-1].cells[-1] == "no test"
     assert "or one packet count" in text_tables.list_comparison_notes(comparison)[0]
 
@@ -216,8 +221,8 @@ def test_the_interval_of_a_ratio_covers_it_and_agrees_with_that_of_the_differenc
     rng, trials, covered = np.random.default_rng(1), 1000, 0
     for _ in range(trials):
         one, other = estimates.mean(rng.normal(4, 1, 8)), estimates.mean(rng.normal(5, 2, 8))
-        low, high = group_comparison._estimate_difference(one, other).interval(0.95)
-        ratio = group_comparison._compute_ratio_fields(one, other, (high - low) / 2)
+        low, high = differences._estimate_difference(one, other).interval(0.95)
+        ratio = differences._compute_ratio_fields(one, other, (high - low) / 2)
         assert (low > 0, high < 0) == (ratio["ratio_low"] > 1, ratio["ratio_high"] < 1)
         covered += ratio["ratio_low"] <= 5 / 4 <= ratio["ratio_high"]
     assert binom.ppf(0.001, trials, 0.95) <= covered <= binom.ppf(0.999, trials, 0.95)
@@ -226,7 +231,9 @@ def test_the_interval_of_a_ratio_covers_it_and_agrees_with_that_of_the_differenc
 def test_a_time_that_omits_missed_hosts_is_not_tested() -> None:
     push = {"push": synthetic.push_for_one_round}
     early = synthetic.latency((8, 16, 32), 12, protocols=push, seed=2)
-    found = group_comparison.compare(Group("a", drawn(1)), Group("b", early), ["t_last"])
+    found = group_comparison.describe_groups(
+        differences.compare(Group("a", drawn(1)), Group("b", early), ["t_last"])
+    )
     assert [row.tested for row in found.rows] == [False] * 3
     notes = text_tables.list_comparison_notes(found)
     assert "rounds to last: no test where runs missed hosts" in notes
@@ -239,13 +246,17 @@ def test_a_count_that_was_cut_short_on_one_side_is_not_tested(tmp_path: Path) ->
         for n in (40, 2)
     )
     names = ["most_early_sends", "added_core_packets"]  # each is detected by another check
-    found = group_comparison.compare(Group("a", whole.tables), Group("b", cut.tables), names)
+    found = group_comparison.describe_groups(
+        differences.compare(Group("a", whole.tables), Group("b", cut.tables), names)
+    )
     assert [row.note for row in found.rows] == ["horizon_rounds cut the count short"] * 2
     assert not any(row.tested for row in found.rows)
 
 
 def test_an_open_difference_has_its_number_of_runs_only_in_the_data() -> None:
-    found = group_comparison.compare(Group("a", drawn(1)), Group("b", drawn(2)), TIME)
+    found = group_comparison.describe_groups(
+        differences.compare(Group("a", drawn(1)), Group("b", drawn(2)), TIME)
+    )
     assert any(row.more_runs for row in found.rows)
     assert {*text_tables.make_comparison_columns(found)[-1].cells} == {"open"}
     assert "more runs" not in run_page.comparison(found)

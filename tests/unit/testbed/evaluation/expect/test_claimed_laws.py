@@ -55,7 +55,7 @@ def simulate(experiment="./own.toml", **keywords):
 
 
 def list_words(verdicts):
-    return [(wording.word(v), *v.reasons) for v in verdicts if user_claims.is_law_or_comparison(v)]
+    return [(wording.word(v), *v.reasons) for v in verdicts if user_claims.is_series_verdict(v)]
 
 
 @pytest.fixture(scope="module")
@@ -90,7 +90,7 @@ def test_a_doubted_load_may_only_refute(loads, key, of_leaky):
     rows = deepcopy(loads.summary)
     for row in rows:
         row["laws"][0][key].append("why")
-    gateway, leaky = list_words(growth_claims.judge_laws(rows))
+    gateway, leaky = list_words(growth_claims.evaluate_growth_rates(rows))
     assert (gateway, leaky[0]) == (("open", "why"), of_leaky)
 
 
@@ -98,7 +98,7 @@ def test_runs_that_share_their_draws_are_too_few(loads):
     rows = deepcopy(loads.summary[:5])
     rows[-1]["core_packets_per_round"]["draws"] = 2
     reason = "too few independent runs with 64 hosts"
-    assert list_words(growth_claims.judge_laws(rows))[0][:2] == ("open", reason)
+    assert list_words(growth_claims.evaluate_growth_rates(rows))[0][:2] == ("open", reason)
 
 
 @pytest.mark.parametrize(
@@ -111,7 +111,7 @@ def test_runs_that_share_their_draws_are_too_few(loads):
 )
 def test_added_sizes_fill_the_subnets_and_exceed_the_fan_out(loads, settings, sizes):
     rows = [row | settings for row in loads.summary[:5] if row["nodes"] >= 16]
-    assert growth_claims.judge_laws(rows)[0].remedy.endswith(f"--set nodes={sizes}")
+    assert growth_claims.evaluate_growth_rates(rows)[0].remedy.endswith(f"--set nodes={sizes}")
 
 
 def test_the_screen_begins_with_the_verdicts(folder, run_command):
@@ -163,7 +163,9 @@ def test_further_sizes_come_with_more_runs_only_if_these_are_too_few(folder):
     result = simulate(expect=TIME, repeats=5)
     assert "nodes=[256, 1024], repeats=20)" in result.verdicts[0].remedy
     rows = [{**row, "live": True} for row in result.summary]
-    assert growth_claims.judge_laws(rows)[0].remedy.endswith("and repeat each size 20 times")
+    assert growth_claims.evaluate_growth_rates(rows)[0].remedy.endswith(
+        "and repeat each size 20 times"
+    )
 
 
 @pytest.mark.thorough
@@ -199,7 +201,7 @@ def test_no_load_holds_by_runs_that_the_user_made_short(folder):
         repeats=3,
         expect="core_packets_per_round = O(1)",
     )
-    [verdict] = filter(user_claims.is_law_or_comparison, result.verdicts)
+    [verdict] = filter(user_claims.is_series_verdict, result.verdicts)
     assert wording.word(verdict) == "open" and "rounds=100" in verdict.remedy
 
 
@@ -216,9 +218,9 @@ def test_a_command_replaces_only_the_open_claim(folder, run_command):
 def test_a_weaker_claim_is_on_the_hosts_that_every_run_reached(folder):
     rows = deepcopy(simulate(fan_out=1, c=2, expect="rounds_to_all = O(N)").summary)
     rows[-1]["laws"][0]["min_coverage"] = 39 / 64
-    assert "rounds_to_reach 60%" in growth_claims.judge_laws(rows)[0].remedy
+    assert "rounds_to_reach 60%" in growth_claims.evaluate_growth_rates(rows)[0].remedy
     rows[-1]["laws"][0]["min_coverage"] = 31 / 64
-    [verdict] = growth_claims.judge_laws(rows)
+    [verdict] = growth_claims.evaluate_growth_rates(rows)
     assert not verdict.remedy and "most hosts lacked the multicast" in verdict.reasons[0]
 
 
@@ -239,7 +241,7 @@ def test_a_missing_metric_names_its_replacement(folder, experiment, metric, advi
     length = {"repeats": 1} if experiment == "latency" else {"rounds": 3}
     sizes, claim = [4, 8, 16, 32, 64], f"{metric} = O(N)"
     result = simulate(experiment, protocols="push", nodes=sizes, expect=claim, **length)
-    [verdict] = filter(user_claims.is_law_or_comparison, result.verdicts)
+    [verdict] = filter(user_claims.is_series_verdict, result.verdicts)
     assert wording.word(verdict) == "open" and advice in verdict.remedy
 
 
@@ -287,9 +289,9 @@ def test_a_time_without_rounds_needs_delays_and_one_length_of_round(folder):
     [(word, reason)] = list_words(simulate(**keywords).verdicts)
     assert word == "open" and "access_delay_ms" in reason
     rows = deepcopy(simulate(access_delay_ms=1, **keywords).summary)
-    assert list_words(growth_claims.judge_laws(rows)) == [("holds",)]
+    assert list_words(growth_claims.evaluate_growth_rates(rows)) == [("holds",)]
     rows[-1]["round_s"] = 9
-    assert "round_s=9" in growth_claims.judge_laws(rows)[0].remedy
+    assert "round_s=9" in growth_claims.evaluate_growth_rates(rows)[0].remedy
 
 
 @pytest.mark.thorough
@@ -305,7 +307,7 @@ def test_a_full_link_does_not_make_a_load_constant(folder):
     )
     (word, reason), gateway = list_words(result.verdicts)
     assert (word, gateway) == ("open", ("holds",)) and "a congested link" in reason
-    assert "round_s=" in next(filter(user_claims.is_law_or_comparison, result.verdicts)).remedy
+    assert "round_s=" in next(filter(user_claims.is_series_verdict, result.verdicts)).remedy
 
 
 @pytest.mark.thorough

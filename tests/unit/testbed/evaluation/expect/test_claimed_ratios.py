@@ -33,7 +33,7 @@ def judge(claim, *pairs, **of_own):
         for name, samples in zip(("mine", "push"), pair, strict=True)
         if samples is not None
     ]
-    [verdict] = comparison_claims.judge_comparisons(rows)
+    [verdict] = comparison_claims.evaluate_comparisons(rows)
     return verdict
 
 
@@ -152,7 +152,7 @@ def test_runs_that_share_a_draw_are_one_sample():
     [bound] = claim_parser.parse("traffic <= push")
     rows = [make_row(bound, "mine", around(5)), make_row(bound, "push", around(10))]
     rows[0]["traffic"]["draws"] = 2
-    [verdict] = comparison_claims.judge_comparisons(rows)
+    [verdict] = comparison_claims.evaluate_comparisons(rows)
     assert wording.word(verdict) == "open" and "concurrent=1" in verdict.remedy
 
 
@@ -183,7 +183,7 @@ def judge_rows(claim, own, baseline, means=(5, 10)):
         make_row(bound, name, around(mean)) | fields
         for name, mean, fields in zip(("mine", "push"), means, (own, baseline), strict=True)
     ]
-    [verdict] = comparison_claims.judge_comparisons(rows)
+    [verdict] = comparison_claims.evaluate_comparisons(rows)
     return verdict
 
 
@@ -213,7 +213,7 @@ def test_a_scripts_baseline_needs_the_same_payload(live, payload_bytes, is_paire
         make_row(bound, name, around(mean), live=live, settings={"payload_bytes": size})
         for name, mean, size in [("mine", 5, 64), ("push", 10, payload_bytes)]
     ]
-    [verdict], grid = comparison_claims.judge_comparisons(rows), Grid(rows)
+    [verdict], grid = comparison_claims.evaluate_comparisons(rows), Grid(rows)
     assert wording.word(verdict) == ("holds" if is_paired else "open")
     assert bool(baseline_choice.find_pairs(grid, grid.cells, lambda _: 0)) == is_paired
 
@@ -224,7 +224,7 @@ def test_a_named_option_does_not_excuse_another_loss_rate():
         make_row(bound, "push", around(5), fan_out=1, differs_in=["fan_out"]),
         make_row(bound, "push", around(10), fan_out=2, differs_in=[], loss_ratio=0.5),
     ]
-    assert "no baseline" in tell(*comparison_claims.judge_comparisons(rows))
+    assert "no baseline" in tell(*comparison_claims.evaluate_comparisons(rows))
 
 
 GIVES_UP = {"residue": cell_summary.summarize_values(around(0.05, 0.01))}
@@ -290,7 +290,7 @@ def test_stray_misses_do_not_rule_out_a_rare_large_miss(runs, stray, word):
     [bound] = claim_parser.parse("coverage > push")
     own = make_row(bound, "mine", [1] * (runs - stray) + [15 / 16] * stray)
     baseline = make_row(bound, "push", around(0.93, 0.01))
-    [verdict] = comparison_claims.judge_comparisons([own, baseline])
+    [verdict] = comparison_claims.evaluate_comparisons([own, baseline])
     assert wording.word(verdict) == word
 
 

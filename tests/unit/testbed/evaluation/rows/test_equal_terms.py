@@ -14,6 +14,7 @@ import pytest
 import testbed
 from testbed import Result, experiment
 from testbed.analysis.stats import estimates
+from testbed.evaluation.effects import differences
 from testbed.evaluation.effects.groups import Group
 from testbed.evaluation.rows import cell_summary, figures, load_metric
 from testbed.records.tables import RunTables
@@ -83,7 +84,7 @@ def table(rows: Any) -> dict[str, list[str]]:
 
 def compared(tables: RunTables, *metrics: str) -> Any:
     one, other = (Group(name, tables, name) for name in tables.runs["protocol"].unique())
-    return group_comparison.compare_groups(one, other, metrics)
+    return group_comparison.describe_groups(differences.compare_groups(one, other, metrics))
 
 
 def test_push_costs_its_fan_out_times_its_rounds(tmp_path: Path) -> None:
@@ -258,7 +259,7 @@ def test_push_that_stops_does_not_load_the_core_more_than_endless_push(tmp_path:
     groups = Group("A", results[0].tables), Group("B", results[1].tables)
     loads = [
         r
-        for r in group_comparison.compare_groups(*groups, ()).rows
+        for r in group_comparison.describe_groups(differences.compare_groups(*groups, ())).rows
         if r.metric.endswith("per_round")
     ]
     assert [(r.metric, r.difference) for r in loads if r.tested] == [(load_metric.CROSSINGS, 0)]
@@ -316,7 +317,7 @@ def test_similar_counts_do_not_hide_unequal_bytes(tmp_path: Path) -> None:
 @pytest.mark.short
 def test_a_rounding_error_is_no_difference() -> None:
     one, other = (estimates.mean(np.full(4, value)) for value in (0.3, 0.1 + 0.2))
-    assert group_comparison._estimate_difference(one, other).value == 0
+    assert differences._estimate_difference(one, other).value == 0
 
 
 @pytest.mark.ci_cases(1)

@@ -10,6 +10,7 @@ from testbed.reports.html import notebook
 from testbed.reports.terminal import effects_table, verdict_blocks
 from testbed.reports.terminal.console import Terminal
 from testbed.summary.answer import assembly, effect_words
+from testbed.summary.answer.answer import Answer
 from testbed.verdicts.verdict import BOUND, INCONCLUSIVE, REFUTED, SUPPORTED
 from tests.unit.testbed.reports.terminal.test_outcome import verdict
 from tests.unit.testbed.summary.answer.test_headline import row
@@ -39,7 +40,7 @@ def words(rows: list[dict]) -> list[str]:
     return [" ".join(line.split()) for line in printed(rows)]
 
 
-def list_blocks(answer: assembly.Answer) -> list[str]:
+def list_blocks(answer: Answer) -> list[str]:
     console = Terminal()
     console.width = 200
     with console.capture() as capture:

@@ -10,6 +10,7 @@ from testbed import claims, experiment
 from testbed.analysis.queries import cell_conditions
 from testbed.claims.rules import real_time
 from testbed.errors import UsageError
+from testbed.evaluation.effects import differences
 from testbed.evaluation.effects.groups import Group
 from testbed.evaluation.rows import cell_summary
 from testbed.experiment import experiment_file
@@ -186,5 +187,7 @@ def test_a_stored_cell_that_fell_back_to_real_time_is_named(runs):
 def test_a_comparison_names_the_sides_that_skipped(runs, evidence, sides):
     other = replace(runs[0], manifest={**runs[0].manifest, "evidence": evidence})
     groups = Group("one", runs[0]), Group("other", other)
-    lines = text_tables.list_comparison_notes(group_comparison.compare(*groups, ["rounds_to_all"]))
+    lines = text_tables.list_comparison_notes(
+        group_comparison.describe_groups(differences.compare(*groups, ["rounds_to_all"]))
+    )
     assert [line[0] for line in lines if "clock = skip" in line] == [*sides]

@@ -11,7 +11,7 @@ import pytest
 import testbed
 from testbed.analysis.queries.conditions import Conditions
 from testbed.errors import UsageError
-from testbed.evaluation.effects import groups
+from testbed.evaluation.effects import differences, groups
 from testbed.evaluation.rows import cell_summary, row_settings
 from testbed.experiment.faults import Fault
 from testbed.records.tables import RunTables
@@ -19,7 +19,6 @@ from testbed.reports.export import frames
 from testbed.reports.plots.general import cells as plot_cells
 from testbed.reports.plots.general import labels, layout
 from testbed.reports.plots.view import View
-from testbed.summary.answer import group_comparison
 from testbed.summary.conditions import save_lines
 from testbed.verdicts import selection
 
@@ -73,7 +72,7 @@ def test_the_only_label_gets_a_line(simulated: RunTables) -> None:
 def test_a_label_works_in_comparisons_claims_and_plot_axes(simulated: RunTables, names) -> None:
     tables = as_script(simulated, *({"label": name} for name in names))
     one, other = (groups.choose_group(tables, f"label={name}") for name in names)
-    (row,) = group_comparison.compare(one, other, ["rounds_to_all"]).rows
+    (row,) = differences.compare(one, other, ["rounds_to_all"]).rows
     means = [each["rounds_to_all"]["mean"] for each in cell_summary.summarize_cells(simulated)]
     assert row.tested
     assert [row.first, row.second] == pytest.approx(means)

@@ -13,9 +13,10 @@ from testbed.analysis.queries.conditions import Conditions, find_differences
 from testbed.analysis.queries.load import independent_runs
 from testbed.claims.lecture import topology_aware
 from testbed.errors import Notice
+from testbed.evaluation.effects import differences
 from testbed.evaluation.effects.groups import Group
 from testbed.evaluation.rows import cell_summary, load_metric, row_settings
-from testbed.summary.answer import assembly, group_comparison
+from testbed.summary.answer import assembly
 from testbed.verdicts import selection
 from testbed.verdicts.bounds import thresholds
 from testbed.verdicts.verdict import VERIFIED
@@ -56,7 +57,7 @@ def test_table_bound_claim_and_compare_have_the_scatter_of_runs(tmp_path: Path) 
     assert (bound.low, bound.high) == pytest.approx(student(0.9))
     assert bound.verdict != "supported"  # the load is 6.4
     groups = [Group(name, result.tables) for name in "AB"]
-    assert {each.runs for each in group_comparison.compare(*groups, [LOAD]).rows} == {(10, 10)}
+    assert {each.runs for each in differences.compare(*groups, [LOAD]).rows} == {(10, 10)}
 
 
 @pytest.mark.thorough

@@ -1,0 +1,53 @@
+"""Tests whether the saves of a script that share one row differ from each other.
+
+It uses the test of Kruskal and Wallis. That test needs only ranks, so a run that never reached all
+hosts counts as the slowest.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import numpy as np
+import pandas as pd
+import scipy
+
+from testbed.analysis import metrics
+from testbed.evaluation.rows import figures
+from testbed.records.tables import RunTables
+
+_ALPHA = 0.01
+"""The probability that a result whose saves are alike is reported to have differing saves."""
+
+
+class DifferingSaves(NamedTuple):
+    p: float
+    cell: int
+    metric: str
+    saves: list[int]
+    """The numbers of the two saves that differ most."""
+
+
+def find_differing_saves(tables: RunTables, runs_before: Sequence[int]) -> DifferingSaves | None:
+    """Returns the most significant difference between the saves of one cell; None if there is no
+    significant one. For each save, `runs_before` has the last run that was stored before it."""
+    tests = [*_test_cells(tables, runs_before)] if len(runs_before) > 1 else []
+    return min(tests) if tests and min(tests).p < _ALPHA / len(tests) else None
+
+
+def _test_cells(tables: RunTables, runs_before: Sequence[int]) -> Iterator[DifferingSaves]:
+    """Yields the result of the test for each cell and metric."""
+    runs, batches = metrics.per_run(tables), metrics.per_batch(tables)
+    runs = runs[~runs["voided"].astype(bool)].set_index("run")
+    runs = runs.reindex(columns=["cell", "kind", "rounds_to_all", "residue"])
+    loads = batches.reindex(columns=["first_run", figures.LOAD]).groupby("first_run").mean()
+    for cell, own in runs.join(loads).groupby("cell"):
+        is_saturated = own["kind"].iloc[0] == "saturated"
+        for metric in [figures.LOAD] if is_saturated else ["rounds_to_all", "residue"]:
+            ranks = own[metric].dropna().rank()
+            by_save = ranks.groupby(pd.Index(np.searchsorted(runs_before, ranks.index)))
+            if by_save.ngroups > 1 and ranks.var() > 0:
+                gaps = by_save.mean() - ranks.mean()
+                statistic = (by_save.size() * gaps**2).sum() / ranks.var()
+                p = float(scipy.special.chdtrc(by_save.ngroups - 1, statistic))
+                saves = sorted(gaps.sort_values().index[[0, -1]])
+                yield DifferingSaves(p, int(str(cell)), metric, saves)

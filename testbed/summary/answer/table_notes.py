@@ -1,0 +1,210 @@
+"""Writes the caveats and footnotes on the comparisons of a table."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from testbed.evaluation.effects import (
+    comparability,
+    compared_measures,
+    contrasts,
+    row_results,
+)
+from testbed.evaluation.effects.comparability import Mismatch
+from testbed.evaluation.effects.compared_measures import CHANCE, COVERAGE
+from testbed.evaluation.effects.comparison_table import Table
+from testbed.evaluation.effects.contrasts import CellComparison, MeasureEffect
+from testbed.evaluation.rows import cell_row, cell_summary, figures
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.figures import healthy
+from testbed.spelling import join_or_count
+from testbed.summary.answer import (
+    cell_sentences,
+    metric_lines,
+    remark_lines,
+    result_words,
+)
+from testbed.summary.notes import GAPS, PARENTHESES, PARTIAL_COSTS, Note, make_detail
+
+_FEW_RUNS = 5
+"""With fewer runs, even a large difference is seldom clear."""
+
+
+def describe_limits(table: Table, stated: Sequence[Row]) -> list[Note]:
+    """Returns the headline's caveats on the figures of the `stated` rows."""
+    worst = [cell.row for cell in table.failed[:1]]
+    explained = [row for row in worst if result_words.has_cause(row, table.shown, table.rows)]
+    return [*remark_lines.describe_limits(table.rows, stated, explained, table.shown, table.swept)]
+
+
+def list_footnotes(
+    table: Table, lines: Sequence[CellComparison], stated: Sequence[Row]
+) -> Iterator[Note]:
+    """Yields the footnotes of a table: why hosts were missed, what limits the figures of the
+    `stated` rows, and why a column has no ratio."""
+    rows, shown = table.rows, table.shown
+    explained = [cell.row for cell in table.failed if result_words.has_cause(cell.row, shown, rows)]
+    if explained and len(table.failed) > 1:  # `describe_limits` counts a detector's runs
+        explained = [] if shown.topic is figures.MEMBERS else [*rows]
+    cause = remark_lines.explain_misses(explained, shown, rows) if explained else ""
+    if cause and len(table.failed) == 1 < len(rows):
+        cause = f"for {cell_sentences.name_cells(table, table.failed, '')}, {cause}"
+    if cause:
+        yield Note(cause, about=(GAPS, COVERAGE))
+    if table.failed:
+        for note in cell_sentences.list_causes_of_misses(table):
+            yield Note(note if note.about else replace(note, about=(GAPS, COVERAGE)))
+    yield from remark_lines.describe_limits(rows, stated, explained, shown, table.swept)
+    yield from _explain_missing_factors(lines)
+
+
+def list_caveats(
+    table: Table, lines: Sequence[CellComparison], stated: Sequence[Row]
+) -> Iterator[Note]:
+    """Yields the caveats on some comparisons, and on the `stated` rows. The headline and the screen
+    both call it, each with the comparisons that it shows."""
+    effects = [effect for line in lines for effect in line.effects]
+    if any(each.measure.figure.metric == "traffic_to_last" for each in effects):
+        yield from map(make_detail, _describe_totals(table))
+    yield from map(Note, metric_lines.describe_missing(table.rows, table.measures))
+    yield from map(
+        Note, metric_lines.list_time_warnings(table.rows, [each.figure for each in table.measures])
+    )
+    yield from map(make_detail, _explain_missing_tests(lines))
+    if any(measure.kind == compared_measures.LOAD for measure in table.measures):
+        yield from (
+            make_detail(text, compared_measures.LOAD)
+            for text in metric_lines.explain_busiest_router(table.rows)
+        )
+    if not table.failed:
+        yield from remark_lines.describe_causes(table.rows, table.swept)
+    if not any(measure.kind == compared_measures.MISTAKES for measure in table.measures):
+        yield from map(make_detail, remark_lines.describe_false_convictions(table.rows))
+    if comparability.faults_distort([cell.row for cell in table.cells], table.shown):
+        which = "some" if any(effect.cells for effect in effects) else "the"
+        yield Note(
+            f"faults came too late or had unequal effects, so {which} cells are not comparable"
+        )
+    yield from remark_lines.describe_faults(table.rows, table.shown, table.swept)
+    yield from remark_lines.explain_bound_on_reach(table.rows)
+    yield from _describe_cells_without_figures(table)
+    if len(stated) > 1 == max(map(healthy, stated)) and not figures.is_saturated(table.rows):
+        yield make_detail("each figure is from one run")
+    unclear = [each for each in effects if each.result == CHANCE and not each.shape]
+    if unclear and (warning := _warn_of_few_runs(unclear)):
+        yield make_detail(warning, PARENTHESES)
+
+
+def _describe_cells_without_figures(table: Table) -> Iterator[Note]:
+    """Yields caveats on the cells that are in no comparison, for example because they have no
+    load or no receiver."""
+    topic, results = table.shown.topic, [*filter(figures.has_result, table.rows)]
+    has_faults = any(row.get("faults") for row in results)
+    if figures.is_saturated(results) and (has_faults or len(table.cells) < len(results)):
+        yield Note("these runs measure load, not delivery: all hosts started with the message")
+    if not (topic and table.cells):
+        return
+    if topic.best is None:
+        loaded = {cell.row["protocol"] for cell in table.cells}
+        idle = [*dict.fromkeys(r["protocol"] for r in results if r["protocol"] not in loaded)]
+        if idle:
+            rows = [row for row in results if row["protocol"] in idle]
+            load = result_words.describe_no_load(topic, rows)
+            yield Note(f"{join_or_count(idle, 'protocols')} {load}")
+    elif rows := [row for row in results if not row_results.has_figures(row, table.shown)]:
+        cells = [cell for cell in table.grid.cells if cell.row in rows]
+        which = cell_sentences.name_cells(table, cells, f"{len(rows)} of {len(table.rows)} cells")
+        reason = "too few runs have a result"
+        if not any(map(figures.has_receiver, rows)):
+            reason = result_words.describe_no_receiver(rows)
+        elif all(table.shown.is_whole(row) and figures.stopped(row) for row in rows):
+            reason = "no host had wrong data yet, but runs ended with deliveries missing"
+        yield Note(
+            f"the comparison excludes {which}: {reason}", short=f"no ratio for {which}: {reason}"
+        )
+
+
+def _describe_totals(table: Table) -> Iterator[str]:
+    """Yields a sentence on the total traffic of each protocol that stopped by ittable. A
+    protocol that stops by itself may send most of its messages after the last delivery."""
+    endless = {cell.row["protocol"] for cell in table.cells if cell_row.has_partial_costs(cell.row)}
+    totals: dict[str, list[float]] = {}
+    traffic = figures.figure("traffic")
+    for cell in (cell for cell in table.cells if not cell_row.has_partial_costs(cell.row)):
+        name = cell.row["protocol"]
+        name = table.grid.names([cell])[0] if name in endless else name
+        totals.setdefault(name, []).append(traffic.mean(cell.row).value)
+    for name, means in totals.items():
+        yield f"until it stopped, {name} sent {traffic.say(figures.span(means))}"
+
+
+def _explain_missing_tests(lines: Sequence[CellComparison]) -> Iterator[str]:
+    """Says why some effects have means but no test. Unequal faults have a caveat of their own."""
+    effects = [(each, line) for line in lines for each in line.effects if each.untestable]
+    rows = [(each.measure, [cell.row for cell in line.cells]) for each, line in effects]
+    if any(each.shape == contrasts.NO_TEST for each, _ in effects):
+        has_time = any(
+            measure.kind == compared_measures.TIME
+            and not (measure.applies(row) or measure.obstacle(row))
+            for measure, own in rows
+            for row in own
+        )
+        times = "; times exclude missing deliveries" if has_time else ""
+        yield f"no significance test where runs missed hosts or were cut short{times}"
+    if mixed := [row for measure, own in rows if measure.mixes_counts(own) for row in own]:
+        whole, partial = _name_total_and_partial_counts(mixed)
+        ends = f"{whole} had stopped sending when counting ended, but {partial} had not"
+        yield f"{contrasts.UNFAIR}: {ends}"
+    found = {each for measure, own in rows for each in measure.find_mismatches(own)}
+    if Mismatch.ROUND_LENGTHS in found:
+        yield f"{contrasts.UNFAIR}: the figures depend on round lengths, which differ"
+    found -= {Mismatch.WINDOWS, Mismatch.PARTIAL_COST, Mismatch.ROUND_LENGTHS}
+    found -= {Mismatch.FAULTS, Mismatch.TIMER}  # these have remarks of their own
+    yield from (f"{contrasts.UNFAIR}: {each}" for each in Mismatch if each in found)
+
+
+def _explain_missing_factors(lines: Sequence[CellComparison]) -> Iterator[Note]:
+    """Yields a footnote for each column whose means are not comparable. Unequal faults concern all
+    columns, and have a line of their own."""
+    for line in lines:
+        for measure in (each.measure for each in line.effects if each.shape == contrasts.UNFAIR):
+            known = [cell.row for cell in line.cells if not measure.obstacle(cell.row)]
+            metric = measure.figure.metric
+            for mismatch in measure.find_mismatches(known):
+                if mismatch is Mismatch.PARTIAL_COST:
+                    text = "not comparable with the unmarked costs, which are totals"
+                    yield make_detail(text, PARTIAL_COSTS, metric)
+                elif mismatch is Mismatch.WINDOWS:
+                    text = "no ratio, because only some of the protocols stop sending by themselves"
+                    yield make_detail(text, metric)
+                elif mismatch is not Mismatch.FAULTS:
+                    yield make_detail(f"no ratio where {mismatch}", metric)
+
+
+def _name_total_and_partial_counts(rows: Sequence[Row]) -> tuple[str, str]:
+    """Returns two phrases: the protocols or variants whose costs are totals, and the protocols or
+    variants whose costs are partial."""
+    protocols = [row["protocol"] for row in rows]
+    for noun, names in (("protocols", protocols), ("variants", cell_summary.names(rows))):
+        sides = dict.fromkeys(
+            zip(names, (cell_row.has_partial_costs(r) for r in rows), strict=True)
+        )
+        if len(sides) == len({*names}):
+            whole = [name for name, is_partial in sides if not is_partial]
+            partial = [name for name, is_partial in sides if is_partial]
+            return join_or_count(whole, noun), join_or_count(partial, noun)
+    return "some cells", "others"
+
+
+def _warn_of_few_runs(unclear: Sequence[MeasureEffect]) -> str:
+    """Returns a warning if `unclear` effects rest on very few runs, or else ""."""
+    measure, rows = unclear[0].measure, [cell.row for effect in unclear for cell in effect.cells]
+    if figures.is_saturated(rows):  # more runs would only divide the same rounds
+        samples = max(measure.figure.mean(row).runs for row in rows)
+        caveat = "with so few runs, even a large difference may not be significant"
+        return caveat if samples < _FEW_RUNS else ""
+    if (runs := max(map(healthy, rows))) < _FEW_RUNS:
+        return (
+            f"with {runs} runs per cell, even a large difference may not be significant; increase "
+            "repeats"
+        )
+    return ""

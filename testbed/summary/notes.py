@@ -1,0 +1,61 @@
+"""A note is a sentence about a result, with its subjects and its place on the screen.
+
+The headline and JSON have the full text of a note. The screen shows it once: as the footnote of the
+column that it is about, or at its `place` if the table has no such column.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from testbed.evaluation.rows.row_settings import capitalize
+
+# These are the subjects of notes that are not about a column.
+GAPS = "gaps"
+"""The dashes in the cells that missed hosts."""
+PARENTHESES = "parentheses"
+"""The factors that are not significant."""
+PARTIAL_COSTS = "partial"
+"""The costs that are marked with a star."""
+ROUND_LENGTH = "round length"
+"""The length of a round, which the caption states."""
+MISSING_LOADS = "missing loads"
+"""The loads of programs that could not be measured."""
+
+
+class Place(Enum):
+    """Where the screen shows a note that does not become a footnote."""
+
+    LINE = auto()
+    """In a line of its own."""
+    DETAILS = auto()
+    """Only with `--details`."""
+    HEADLINE = auto()
+    """Nowhere, because the screen says the same in other words. Only the headline has it."""
+
+
+@dataclass(frozen=True)
+class Note:
+    text: str
+    """The full text. A sentence gets its capital letter and full stop when it is displayed."""
+    place: Place = Place.LINE
+    about: tuple[str, ...] = ()
+    """Metrics, kinds of measure or other subjects. The first that a table has gets the footnote."""
+    short: str = ""
+    """The wording below a table, if it differs from `text`. It omits what the table shows."""
+
+
+def make_detail(text: str, *about: str) -> Note:
+    """Returns a note that is a footnote if the table has one of the subjects that it is `about`,
+    and is otherwise shown only with `--details`."""
+    return Note(text, Place.DETAILS, about)
+
+
+def select_texts(notes: Iterable[Note], *places: Place) -> list[str]:
+    """Returns the distinct texts of the notes that go to one of these places."""
+    return [*dict.fromkeys(note.text for note in notes if note.place in places)]
+
+
+def make_sentences(texts: Iterable[str]) -> list[str]:
+    """Returns the texts that are not empty, each with a capital letter and a full stop."""
+    return [f"{capitalize(text)}." for text in texts if text]
