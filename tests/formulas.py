@@ -15,10 +15,13 @@ from math import exp, expm1, inf, log, log1p
 import numpy as np
 from numpy.typing import NDArray
 
+from testbed.analysis.theory.branching import _solve_extinction
+from testbed.analysis.theory.chain import Chain, mean
 from testbed.analysis.theory.coupon_collector import _list_infection_probabilities
 from testbed.analysis.theory.k_ary_tree import _check_parameters
 from testbed.analysis.theory.pull_chain import pull_success_probability
 from testbed.analysis.theory.rumor import _check_k, _solve_final_size
+from testbed.analysis.theory.srm_star import _count_receivers
 from testbed.analysis.theory.uniform_crossings import uniform_crossings
 from testbed.simulator.rounds.distinct_hits import (
     check_fan_out,
@@ -249,3 +252,51 @@ def uniform_exponent(sizes: Sequence[int]) -> float:
         raise ValueError(f"sizes = {list(sizes)}: a slope needs two different sizes")
     load = [uniform_crossings((n - n // 2, n // 2)) for n in sizes]
     return float(np.polyfit([math.log(n) for n in sizes], np.log(load), 1)[0])
+
+
+def infect_and_die_reach(fan_out: float, loss_ratio: float = 0.0) -> float:
+    """The fraction that infect-and-die reaches in a large group when it does not die out early.
+
+    The largest root of r = 1 - exp(-b q r) [Kermack & McKendrick 1927; Eugster et al., IEEE
+    Computer 37(5), 2004]. It is 0.7968 for b = 2, and for b = 4 with 50% loss.
+    """
+    check_ratio("loss_ratio", loss_ratio)
+    if fan_out < 0:
+        raise ValueError(f"fan_out = {fan_out} is negative")
+    offspring = fan_out * (1.0 - loss_ratio)
+    if offspring <= 1.0:
+        return 0.0
+    return 1.0 - _solve_extinction(lambda z: exp(-offspring * (1.0 - z)))
+
+
+def mean_infected(chain: Chain, rounds: int) -> Floats:
+    """The expected number of infected nodes after each of round 0..rounds."""
+    curve: Floats = chain.infected(rounds) @ np.arange(chain.alive + 1)
+    return curve
+
+
+def sd(pmf: Floats) -> float:
+    """The standard deviation of a distribution over 0, 1, 2, ...: sd([0, 0.5, 0.5]) = 0.5"""
+    values = np.arange(len(pmf))
+    return float(np.sqrt(pmf @ (values - mean(pmf)) ** 2))
+
+
+def tree_depth(nodes: int, arity: int) -> int:
+    """Hops from the root of a K-ary tree to its deepest node: tree_depth(1000, 2) = 9
+
+    Domain: nodes >= 1, arity >= 2.
+    """
+    _check_parameters(nodes, arity)
+    hops, node = 0, nodes - 1
+    while node:
+        node, hops = (node - 1) // arity, hops + 1
+    return hops
+
+
+def srm_request_delay(group: int, c1: float, c2: float) -> float:
+    """The expected time to the first request, in one-way delays d: C1 + C2/group.
+
+    srm_request_delay(64, c1=2, c2=2) = 2.031
+    """
+    receivers = _count_receivers(group, c2)
+    return c1 + c2 / (receivers + 1)

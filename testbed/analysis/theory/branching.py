@@ -1,4 +1,4 @@
-"""The probability that an epidemic dies out while it is small, and how far it reaches otherwise.
+"""The probability that an epidemic dies out while it is small.
 
 Model: a branching process. In a large group the first infected nodes do not contact each other, so
 all of them have independent, identically distributed offspring. The extinction probability is the
@@ -8,7 +8,6 @@ a fair part of the group.
 """
 
 from collections.abc import Callable
-from math import exp
 
 from testbed.simulator.rounds.distinct_hits import check_ratio
 
@@ -49,21 +48,6 @@ def crash_extinction(
         _solve_extinction(lambda z: crash_ratio + stays * z * (loss_ratio + kept * z) ** fan_out)
         ** sources
     )
-
-
-def reach(fan_out: float, loss_ratio: float = 0.0) -> float:
-    """The fraction that infect-and-die reaches in a large group when it does not die out early.
-
-    The largest root of r = 1 - exp(-b q r) [Kermack & McKendrick 1927; Eugster et al., IEEE
-    Computer 37(5), 2004]. reach(2) = 0.7968; reach(4, loss_ratio=0.5) is the same
-    """
-    check_ratio("loss_ratio", loss_ratio)
-    if fan_out < 0:
-        raise ValueError(f"fan_out = {fan_out} is negative")
-    mean = fan_out * (1.0 - loss_ratio)
-    if mean <= 1.0:
-        return 0.0
-    return 1.0 - _solve_extinction(lambda z: exp(-mean * (1.0 - z)))
 
 
 def _solve_extinction(offspring: Callable[[float], float]) -> float:

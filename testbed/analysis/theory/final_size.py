@@ -3,7 +3,7 @@
 Model: each infected node sends `fan_out` messages, each to one of the N-1 others, drawn with
 replacement. The order of the messages does not change whom they reach, so they are sent one by one
 until none is left. That is exact, and includes the epidemics that die out early. For large
-groups it tends to the final size of `branching.reach` [Kermack & McKendrick 1927].
+groups it tends to the solution of r = 1 - exp(-b q r) [Kermack & McKendrick 1927].
 """
 
 import numpy as np

@@ -6,18 +6,6 @@ themselves.
 """
 
 
-def depth(nodes: int, arity: int) -> int:
-    """Hops from the root to the deepest node, by walking up from it: depth(1000, 2) = 9
-
-    Domain: nodes >= 1, arity >= 2.
-    """
-    _check_parameters(nodes, arity)
-    hops, node = 0, nodes - 1
-    while node:
-        node, hops = (node - 1) // arity, hops + 1
-    return hops
-
-
 def depth_bound(nodes: int, arity: int) -> int:
     """Returns the lecture's bound on the depth, ceil(log_K N): depth_bound(1000, 2) = 10
 

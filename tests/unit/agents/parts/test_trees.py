@@ -8,7 +8,7 @@ import pytest
 
 from agents.api import View
 from agents.parts.trees import KINDS, Trees
-from testbed.analysis.theory import k_ary_tree
+from tests.formulas import tree_depth
 
 SUBNETS = (range(5), range(5, 6), range(6, 13), range(13, 20))
 
@@ -44,7 +44,7 @@ def test_each_node_is_reached_once_and_parents_are_those_of_the_children(
 def test_a_kary_tree_is_the_complete_one(nodes: int, k: int) -> None:
     made = trees("kary", k, nodes)
     for root in (0, nodes - 1):
-        assert len(levels(made, root)) - 1 == k_ary_tree.depth(nodes, k)
+        assert len(levels(made, root)) - 1 == tree_depth(nodes, k)
         assert max(len(made.children(root, node)) for node in range(nodes)) == min(k, nodes - 1)
 
 

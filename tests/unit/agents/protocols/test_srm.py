@@ -23,6 +23,7 @@ from agents.protocols.srm import (
 )
 from agents.seeds import derive
 from testbed.analysis.theory import srm_star
+from tests.formulas import srm_request_delay
 from tests.groups import Group
 
 D = 0.05  # one way, between any two
@@ -108,7 +109,7 @@ def test_the_first_requests_of_a_star_are_as_many_as_the_exact_formula() -> None
         sent.append(len(requests))
         delays.append((requests[0][0] - 5.0 - D) / D)
     assert fmean(sent) == pytest.approx(srm_star.expected_requests(16, 2.0), abs=3 * 2 / 40**0.5)
-    assert fmean(delays) == pytest.approx(srm_star.request_delay(16, 2.0, 2.0), abs=0.06)
+    assert fmean(delays) == pytest.approx(srm_request_delay(16, 2.0, 2.0), abs=0.06)
 
 
 def test_without_randomness_everybody_asks_at_once() -> None:

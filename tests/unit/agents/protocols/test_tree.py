@@ -24,10 +24,9 @@ from agents.parts.tree_messages import (
 from agents.parts.tree_state import Head
 from agents.protocols.tree import ANCESTORS, Tree
 from agents.seeds import derive
-from testbed.analysis.theory import k_ary_tree
 from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import Crash, Schedule
-from tests.formulas import count_cut_off
+from tests.formulas import count_cut_off, tree_depth
 from tests.groups import Group
 
 pytestmark = pytest.mark.long
@@ -104,7 +103,7 @@ def test_a_node_sends_to_k_others_at_most_and_all_is_done_in_depth_hops(nodes: i
     ]
     senders = [me for me, _ in copies]
     assert max(senders.count(me) for me in set(senders)) == k
-    assert max(hop for _, hop in copies) + 1 == k_ary_tree.depth(nodes, k)
+    assert max(hop for _, hop in copies) + 1 == tree_depth(nodes, k)
 
 
 @pytest.mark.parametrize(("aggregate", "at_the_root"), [(True, 2), (False, 14)])

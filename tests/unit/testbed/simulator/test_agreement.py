@@ -30,7 +30,7 @@ from testbed.simulator.events.trace_recorder import DELIVER, DUPLICATE, RECEIVE,
 from testbed.simulator.events.unicast_paths import Network
 from testbed.simulator.oracles.reference import sample
 from testbed.simulator.rounds import rumor as rounds
-from tests.formulas import sd_sends
+from tests.formulas import mean_infected, sd_sends
 from tests.tiers import further
 from topologies import two_subnets
 
@@ -191,9 +191,9 @@ def test_push_and_pull_have_one_mean_curve(loss_ratio: float) -> None:
     """A pull crosses the network twice, so push gets the loss of both ways."""
     runs, ends = 400, 12
     both = 1 - (1 - loss_ratio) ** 2
-    expected = push_chain(NODES, loss_ratio=both).mean_infected(ends)
+    expected = mean_infected(push_chain(NODES, loss_ratio=both), ends)
     assert expected == pytest.approx(
-        pull_chain(NODES, loss_ratio=loss_ratio).mean_infected(ends), abs=1e-9
+        mean_infected(pull_chain(NODES, loss_ratio=loss_ratio), ends), abs=1e-9
     )
     for protocol, loss in (("push", both), ("pull", loss_ratio)):
         options = {**forever(protocol), "fan_out": 1}

@@ -9,10 +9,11 @@ from typing import Any
 import numpy as np
 import pytest
 
-from testbed.analysis.theory.chain import MAX_NODES, Chain, mean, sd
+from testbed.analysis.theory.chain import MAX_NODES, Chain, mean
 from testbed.analysis.theory.pull_chain import pull_chain
 from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.theory.push_pull_chain import push_pull_chain
+from tests.formulas import mean_infected, sd
 
 BUILDERS: dict[str, Callable[..., Chain]] = {
     "push": push_chain,
@@ -150,7 +151,7 @@ def test_push_and_pull_infect_equally_many_on_average_in_every_round(
 ) -> None:
     push = push_chain(nodes, fan_out, loss_ratio=loss_ratio)
     pull = pull_chain(nodes, fan_out, loss_ratio=loss_ratio, legs=1)
-    assert push.mean_infected(20) == pytest.approx(pull.mean_infected(20), abs=1e-10)
+    assert mean_infected(push, 20) == pytest.approx(mean_infected(pull, 20), abs=1e-10)
 
 
 def test_two_nodes_wait_a_geometric_time() -> None:

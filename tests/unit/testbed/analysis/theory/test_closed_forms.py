@@ -14,8 +14,10 @@ from testbed.analysis.theory.pull_chain import pull_chain
 from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.theory.push_pull_chain import push_pull_chain
 from tests.formulas import (
+    infect_and_die_reach,
     infective_fraction,
     mean_field,
+    mean_infected,
     pull_slope,
     pull_step,
     push_counter_residue,
@@ -30,11 +32,11 @@ from tests.tiers import further
 
 WORKED = [
     (mean_field("push", 64, 6)[-1], 36.97),
-    (push_chain(64).mean_infected(6)[-1], 36.82),
+    (mean_infected(push_chain(64), 6)[-1], 36.82),
     (pull_step(0.1, fan_out=2, success_ratio=0.5), 0.03025),
     (topology_aware_slope() / push_slope(), 1.59),
     (push_chain(256, 2).mean_missing(11)[-1], 0.00217),
-    (branching.reach(4, loss_ratio=0.5), 0.7968),
+    (infect_and_die_reach(4, loss_ratio=0.5), 0.7968),
 ]
 """Those in the form `name(...) = value` are in `tests/unit/testbed/test_plugins.py`."""
 
@@ -163,7 +165,7 @@ def test_a_critical_or_subcritical_rumour_dies_out() -> None:
     assert branching.infect_and_die_extinction(1, 0.01) == 1.0
     assert branching.crash_extinction(1, 0.5) == 1.0
     assert branching.crash_extinction(2, 0.0, loss_ratio=0.9) == 0.0
-    assert branching.reach(1.0) == 0.0
+    assert infect_and_die_reach(1.0) == 0.0
 
 
 @pytest.mark.parametrize("k", [1, 2, 3])
@@ -211,7 +213,7 @@ def test_short_timers_suppress_nothing() -> None:
         lambda: mean_field("pusj", 8, 1),
         lambda: mean_field("push", 8, 1, 8),
         lambda: pull_step(1.5),
-        lambda: branching.reach(-1),
+        lambda: infect_and_die_reach(-1),
         lambda: branching.infect_and_die_extinction(0),
         lambda: branching.crash_extinction(2, 1.1),
         lambda: rumor.feedback_coin_residue(0),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from testbed.analysis.theory import k_ary_tree
-from tests.formulas import count_cut_off
+from tests.formulas import count_cut_off, tree_depth
 
 
 def below(children: dict[int, list[int]], node: int) -> set[int]:
@@ -26,9 +26,9 @@ def test_a_tree_that_is_filled_level_by_level_agrees(nodes: int, arity: int) -> 
             filled += children[parent]
             free -= taken
         level, hops = filled, hops + 1
-    assert k_ary_tree.depth(nodes, arity) == hops
+    assert tree_depth(nodes, arity) == hops
     assert k_ary_tree.most_children(nodes, arity) == max(map(len, children.values()), default=0)
-    assert k_ary_tree.depth(nodes, arity) <= k_ary_tree.depth_bound(nodes, arity) <= hops + 1
+    assert tree_depth(nodes, arity) <= k_ary_tree.depth_bound(nodes, arity) <= hops + 1
     for node in range(nodes):
         assert set(k_ary_tree.list_descendants(nodes, arity, node)) == below(children, node) - {
             node

@@ -19,6 +19,7 @@ from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.theory import pbcast, srm_star
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.unicast_paths import Network
+from tests.formulas import srm_request_delay
 from topologies import chain, star
 from topologies.graph import Graph
 
@@ -73,7 +74,7 @@ def srm_star_of(nodes: int, c2: float, seeds: int) -> dict[str, tuple[Estimate, 
             delays.append(first_delay(found, asked[0]))
     return {
         "requests": (estimates.mean(requests), srm_star.expected_requests(nodes, c2)),
-        "delay": (estimates.mean(delays), srm_star.request_delay(nodes, C1, c2)),
+        "delay": (estimates.mean(delays), srm_request_delay(nodes, C1, c2)),
     }
 
 

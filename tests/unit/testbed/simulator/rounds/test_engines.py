@@ -15,7 +15,7 @@ import pytest
 from scipy.stats import binomtest
 
 from testbed.analysis.stats.estimates import compare_distributions, g_test
-from testbed.analysis.theory.branching import crash_extinction, infect_and_die_extinction, reach
+from testbed.analysis.theory.branching import crash_extinction, infect_and_die_extinction
 from testbed.analysis.theory.chain import Chain
 from testbed.analysis.theory.pull_chain import pull_chain
 from testbed.analysis.theory.push_chain import push_chain
@@ -24,7 +24,7 @@ from testbed.errors import UsageError
 from testbed.simulator.rounds import counts, uniform
 from testbed.simulator.rounds.curves import InfectionCurves
 from testbed.simulator.rounds.parameters import EpidemicParameters
-from tests.formulas import mean_field
+from tests.formulas import infect_and_die_reach, mean_field
 
 pytestmark = pytest.mark.long
 
@@ -135,7 +135,7 @@ def test_infect_and_die_goes_extinct_as_a_branching_process(engine: str) -> None
     assert binomtest(died, 400, infect_and_die_extinction(4, 0.5)).pvalue > FAMILY
     survived = 1.0 - outcome.residue[outcome.infected[:, -1] >= 800]
     # The spread of one run is below 0.01; 0.002 is four times the error of the mean.
-    assert survived.mean() == pytest.approx(reach(4, 0.5), abs=0.002)
+    assert survived.mean() == pytest.approx(infect_and_die_reach(4, 0.5), abs=0.002)
 
 
 @pytest.mark.ci_cases(1)
