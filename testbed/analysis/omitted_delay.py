@@ -1,4 +1,4 @@
-"""How much too short the times of a run in virtual time may be.
+"""Estimates the delay that virtual time omits, because it ignores the links' rates.
 
 That clock ignores the links' rates, so a message neither takes time to send nor waits in a queue.
 The recorded sends limit that delay for one message. A time can grow by it once for each message on

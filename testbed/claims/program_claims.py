@@ -1,5 +1,5 @@
-"""The claims that apply to programs: how time and load grow, and whether a multicast reaches
-everybody.
+"""The claims that apply to external programs: how time and load grow, and whether a multicast
+reaches every host.
 
 A claim about push predicts a form (T is O(log N), the load of the core is O(N)) and constants. Any
 implementation can be tested for the form. The constants and checks come from a model of push, which

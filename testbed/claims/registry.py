@@ -1,4 +1,4 @@
-"""Finds the claims by their files, and judges runs and samples by them."""
+"""Finds the built-in claims by their files, and tests them on runs and on samples from models."""
 
 import importlib
 from collections.abc import Collection, Mapping, Sequence

@@ -1,4 +1,4 @@
-"""Keeps a run's summary and predictions, so that `plot` and `report` need not compute them again.
+"""Caches a run's summary and predictions, so that `plot` and `report` need not compute them again.
 
 The file is only a cache. It is ignored if it is damaged, or if the tables or any of the testbed's
 code have changed since, and it may be deleted. It is JSON, because run directories are passed on.

@@ -1,4 +1,4 @@
-"""Checkpoints: tables that grow on the disk while an experiment runs.
+"""Saves an experiment's tables to disk in parts (checkpoints) while it runs.
 
 Each checkpoint, or *part*, adds rows to some tables, and metadata (*facts*). The index
 `parts.jsonl` has a header line, and a line for each part with the size of each table's file. So a
@@ -102,8 +102,8 @@ class Checkpoints:
         self._write_or_move(lambda: self._append_part(tables, facts, ranges))
 
     def begin_look(self, look: Mapping[str, Any]) -> None:
-        """Records that further runs of finished cells follow. Their runs and networks are numbered
-        after the present ones, which the facts `earlier_runs` and `first_boot` give."""
+        """Records that runs are being added to finished cells, for another look (test) of the
+        claims. New runs and networks are numbered from `earlier_runs` and `first_boot`."""
         run = self.last("run", 0)
         first_boot = max((entry["boot"] + 1 for entry in self.joined("boots")), default=0)
         self.add({}, run=run, earlier_runs=run, first_boot=first_boot, **{LOOK: [look]})

@@ -1,4 +1,4 @@
-"""Results that are computed once in a process. `analysis_cache` stores them with a run."""
+"""Caches computed values within a process. `analysis_cache` stores them with a run."""
 
 import time
 from collections.abc import Callable

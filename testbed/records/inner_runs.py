@@ -1,4 +1,4 @@
-"""Tells the run directories of a validation's experiments from the user's own results.
+"""Distinguishes the run directories that a validation created from the user's own results.
 
 Both are in `results/<experiment>/`, where `latest` stays with the user's own newest result.
 """

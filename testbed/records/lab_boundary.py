@@ -1,4 +1,5 @@
-"""Whether this process runs in a lab, and which paths a lab hides.
+"""Detects whether this process runs in a lab (a set of private namespaces), and which paths a lab
+hides.
 
 `testbed.emulator.lab` makes labs. Code that writes results must know these facts without importing
 it.

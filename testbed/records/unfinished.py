@@ -1,4 +1,4 @@
-"""Unfinished runs: `results/<experiment>/unfinished-<UTC time>-<seed>/`.
+"""Manages the directories of unfinished runs, `results/<experiment>/unfinished-<UTC time>-<seed>/`.
 
 Such a folder begins with a run, grows with the finished cells (`testbed.records.checkpoints`), and
 is removed when the run directory is complete. If the run is interrupted or killed, the folder

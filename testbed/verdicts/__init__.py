@@ -1,4 +1,4 @@
-"""What all claims share, whether they are built in or stated by a user.
+"""The decision rules that built-in claims and users' claims share.
 
 `claim` defines the record that a claim file registers. `selection` groups comparable runs into
 arms, `rules` computes findings from the arms, and `verdict` turns findings into verdicts.

@@ -1,4 +1,4 @@
-"""What predictions assume, as code, and the assumptions that several of them share.
+"""Defines `Assumption`, a condition that a prediction requires, and the common assumptions.
 
 A claim, a prediction or a remark in a plot applies only to cells in which all its assumptions hold.
 Otherwise `unmet` names the first that fails.

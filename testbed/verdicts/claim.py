@@ -1,4 +1,4 @@
-"""The data that a claim file fixes before a validation: the claim, its parts and their margins."""
+"""Defines a built-in claim: its statement, its parts, and the margins fixed before any run."""
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -33,7 +33,8 @@ class Choice:
     earlier choices and of other nodes."""
 
     law: str
-    """"uniform" from all others, which every node knows, or "nested" as in `topology_aware`."""
+    """The distribution of the targets: "uniform" over all other nodes, or "nested" as in
+    `topology_aware`."""
     steady: bool = True
     """Whether a node that has begun makes as many contacts in each round as its fan-out. Otherwise
     it may stop by itself. In both cases it never makes more."""
@@ -128,9 +129,9 @@ class Claim:
     """The system whose gossip it judges, by the name that the lecture has for it."""
 
     looks: tuple[float, ...] = (1.0,)
-    """A full validation judges the claim after these shares of its runs, and stops when its family
-    is decided. All claims of a family have the same looks, see
-    `testbed.analysis.stats.alpha_spending`."""
+    """The fractions of its runs after which a full validation tests the claim. Each such interim
+    analysis is a *look*, and the runs stop when the claim's family is decided. All claims of a
+    family have the same looks; see `testbed.analysis.stats.alpha_spending`."""
     protocols: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The protocols whose runs it needs, by experiment. Of an experiment that is not named here, it
     needs all."""
@@ -207,8 +208,8 @@ class Claim:
         by a skipped finding for each other arm."""
         fit, outside = self.split(arms, part)
         findings: list[Finding] = []
-        for answer in map(assess, fit):
-            findings += [answer] if isinstance(answer, Finding) else answer
+        for result in map(assess, fit):
+            findings += [result] if isinstance(result, Finding) else result
         return findings + outside
 
     def finding(self, part: str, arm: Arm | None = None, **measured: Any) -> Finding:

@@ -1,5 +1,5 @@
-"""The basis of a verdict on a built-in claim: the evidence for its required parts, and its
-relation to the lecture."""
+"""Describes the basis of a verdict on a built-in claim: the kind of evidence for its required
+parts, and its relation to the lecture."""
 
 from collections.abc import Sequence
 

@@ -1,10 +1,10 @@
-"""The standing of a claim: what the verdicts on its parts add up to.
+"""Combines the verdicts on a claim's parts into its overall result, called its *standing*.
 
-`decide_standing` is the only place where that is decided. Progress lines, the screen, the page,
-JSON, JUnit, the Python results and the exit status all read its result.
+`decide_standing` is the only place where that is decided. Progress lines, the terminal summary, the
+HTML report, JSON, JUnit, the Python results and the exit status all read its result.
 
-A title holds only if runs have judged every part that it rests on, see `Claim.rests_on`. A model
-of the protocol never stands in for such runs.
+A claim's title is its main statement. It holds only if runs have tested every part that it
+requires; see `Claim.rests_on`. A model of the protocol cannot replace such runs.
 """
 
 from collections.abc import Sequence
@@ -26,7 +26,7 @@ HOLDS_IN_PART = "holds in part"
 """The title holds, but a further part is refuted."""
 IS_REFUTED, IS_OPEN = "is refuted", "is still open"
 JUDGED_IN_PART = "was judged in part"
-"""All judged parts hold, but the title needs more."""
+"""All tested parts hold, but the title requires further parts."""
 ONLY_IN_MODEL = "was judged only in a model"
 NOT_JUDGED = "was not judged"
 """There were runs, but they do not meet the claim's assumptions."""
@@ -44,22 +44,27 @@ OK, FAILED, UNDECIDED = 0, 3, 4
 
 @dataclass(frozen=True)
 class Standing:
-    """The overall result of one claim, or of a user's protocol by that claim."""
+    """The overall result of one claim, derived from the verdicts on its parts.
+
+    If a user's protocol was tested in place of the claim's, it is the result of that protocol.
+    """
 
     claim: Claim | None
-    """None for the bounds of an experiment, and for a claim that only an older version had."""
+    """None for a user's claims, and for a claim that only an older version had."""
     rows: Sequence[Verdict]
+    """All verdicts on the claim's parts."""
     word: str
-    """One of the constants above. It continues the claim's number: "C1 holds"."""
+    """One of the constants above. It is printed after the claim's id: "C1 holds"."""
     status: int
     """The exit status if the user asked for this claim."""
     deciding: Sequence[Verdict]
-    """The verdicts that count."""
+    """The verdicts among `rows` that determine the result."""
     title_parts: Sequence[str]
+    """The parts that the claim's main statement requires."""
     missing: Sequence[str]
-    """The parts of the title that were not judged, under some conditions or all."""
+    """The `title_parts` that were not tested, under some conditions or all."""
     one_size: bool
-    """Whether the title lacks only further sizes to be judged, or these and further experiments."""
+    """Whether the main statement is about growth, but the runs had only one network size."""
 
     @property
     def id(self) -> str:
@@ -67,7 +72,7 @@ class Standing:
 
     @property
     def own(self) -> str:
-        """The name of the user's protocol that was judged; "" if there is none."""
+        """The name of the user's protocol that was tested; "" if there is none."""
         return self.rows[0].own
 
     @property
@@ -76,7 +81,7 @@ class Standing:
 
     @property
     def failed(self) -> list[Verdict]:
-        """The verdicts that count and are refuted, then the inconclusive ones. Within each kind,
+        """The deciding verdicts that are refuted, then the inconclusive ones. Within each kind,
         the parts that the claim's title rests on come first."""
         rows = sorted(self.deciding, key=lambda row: row.part not in self.title_parts)
         return [row for bad in (REFUTED, INCONCLUSIVE) for row in rows if row.verdict == bad]
@@ -92,7 +97,7 @@ class Standing:
 
     @property
     def held(self) -> list[Verdict]:
-        """The verdicts that count and hold. Checks are left out unless the title rests on them."""
+        """The deciding verdicts that hold. Checks are left out unless the title requires them."""
         return _select_held(self.deciding, self.title_parts)
 
 
@@ -114,8 +119,8 @@ def decide_standing(claim: Claim | None, rows: Sequence[Verdict]) -> Standing:
     elif claim and claim.experiments and all(row.from_model for row in held):
         word, status = ONLY_IN_MODEL, UNDECIDED
     elif not (missing or one_size):
-        on_hosts = any(row.verdict == SUPPORTED for row in held)
-        word, status = HOLDS if on_hosts else HOLDS_IN_SIMULATION, OK
+        is_emulated = any(row.verdict == SUPPORTED for row in held)
+        word, status = HOLDS if is_emulated else HOLDS_IN_SIMULATION, OK
     else:
         word, status = JUDGED_IN_PART, UNDECIDED if unmet else OK
     return Standing(claim, rows, word, status, deciding, title_parts, missing, one_size)

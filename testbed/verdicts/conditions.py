@@ -1,4 +1,4 @@
-"""The parameters of a topology, as the names of cells show them.
+"""Lists the parameters of a topology as they appear in the names of cells.
 
 A text value keeps its name, `access delay_ms=10`, because alone it would not be clear.
 """

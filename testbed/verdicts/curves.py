@@ -1,4 +1,4 @@
-"""The measured means behind a verdict, beside their prediction, for a picture of the claim.
+"""Collects the measured means behind a verdict, and their predictions, for the claim's chart.
 
 They are stored with the verdict. So a picture shows the very runs that were judged, also if these
 were samples of a model, which no run directory keeps.

@@ -1,5 +1,5 @@
-"""Infection curves of many runs: the number of missing nodes at a time, and the time for a given
-number."""
+"""Evaluates the infection curves of many runs: how many nodes lack the multicast at a given time,
+and when a given number is reached."""
 
 import math
 

@@ -1,4 +1,5 @@
-"""The larger groups that a validation simulates, to tell log N from laws that resemble it.
+"""Chooses the larger groups that a validation simulates, to distinguish log N from similar growth
+rates.
 
 They continue the series of `latency` with the protocols' own code. Only the growth of the time, the
 missed hosts and C12's load while the multicast spreads are judged from them.

@@ -1,5 +1,5 @@
-"""Whether means support O(log N), in the words of a finding. `stats.growth_classes` has the
-tests."""
+"""Describes in words whether measured means support O(log N), which is called the log law here.
+`stats.growth_classes` has the tests."""
 
 from testbed.analysis.stats import growth_classes
 from testbed.analysis.stats.growth_classes import SQRT, Growth
@@ -34,9 +34,9 @@ def list_doubts(growth: Growth, rule_out: str = SQRT) -> list[str]:
         return [_describe_misfit(growth)]
     if not growth.log_fits:
         return [f"the runs vary too much to show that log N fits; {MORE_RUNS}"]
-    rival = rule_out if growth.law == growth_classes.LOG else SQRT
-    if growth.law != growth_classes.LOG or rival in growth.not_ruled_out:
-        return [f"these runs cannot distinguish log N from {rival}; {MORE_RUNS}"]
+    alternative = rule_out if growth.law == growth_classes.LOG else SQRT
+    if growth.law != growth_classes.LOG or alternative in growth.not_ruled_out:
+        return [f"these runs cannot distinguish log N from {alternative}; {MORE_RUNS}"]
     return []
 
 
@@ -52,9 +52,9 @@ def suggest_remedy(growth: Growth) -> str:
 
 def _describe_misfit(growth: Growth) -> str:
     largest = max(growth.means)
-    rival = ", and sqrt N fits far better" if growth.sqrt_wins else ""
+    on_sqrt = ", and sqrt N fits far better" if growth.sqrt_wins else ""
     text = (
-        f"log N does not fit{rival}: the smaller sizes predict {growth.log_prediction.value:.3g} "
+        f"log N does not fit{on_sqrt}: the smaller sizes predict {growth.log_prediction.value:.3g} "
         f"for {largest:,} hosts, but the measured value is {growth.means[largest].value:.3g}"
     )
     if growth.surely_exceeds_log:
@@ -63,7 +63,7 @@ def _describe_misfit(growth: Growth) -> str:
 
 
 def list_notes(growth: Growth) -> list[str]:
-    """Returns notes for the report's page: how well log N fits, and which rival laws are ruled
+    """Returns notes for the report's page: how well log N fits, and which growth rates are ruled
     out."""
     if not growth.has_enough_sizes:
         return []
@@ -83,6 +83,6 @@ def list_notes(growth: Growth) -> list[str]:
         )
     if open_laws := growth.not_ruled_out:
         lines.append(f"{growth.size_range} cannot rule out {join_words(open_laws, 'or')}")
-    if ruled_out := [law for law in growth_classes.RIVALS if law not in open_laws]:
+    if ruled_out := [law for law in growth_classes.ALTERNATIVES if law not in open_laws]:
         lines.append(f"{growth.size_range} rule out {', '.join(ruled_out)}")
     return lines

@@ -1,4 +1,4 @@
-"""How many runs to ask for if a part is open, as a value of the setting `repeats` or `rounds`."""
+"""Estimates the value of `repeats` or `rounds` that would decide an open part of a claim."""
 
 import math
 from collections.abc import Mapping

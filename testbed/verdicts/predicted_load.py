@@ -1,4 +1,4 @@
-"""The load that theory predicts for a cell or an arm, and what that prediction assumes."""
+"""Predicts the load of a cell or an arm from theory, and lists the prediction's assumptions."""
 
 import math
 from collections.abc import Mapping

@@ -1,4 +1,5 @@
-"""The time that the reference predicts on an arm's own network, and the rule for its growth."""
+"""Predicts the dissemination time on an arm's network by a reference simulation, and tests how the
+measured time grows."""
 
 import math
 from collections import Counter
@@ -101,8 +102,8 @@ def report_time_growth(arm: Arm, law: str) -> dict[str, Any]:
     0.33 for two subnets, 0.37 for four and 0.42 for eight. So the bounds rise by as much as the
     reference does. There is no verdict if sqrt N would then pass.
     """
-    rival = FOURTH_ROOT if larger_sizes.must_rule_out_fourth_root(arm) else SQRT
-    log_growth = partial(rules.assess_log_growth, arm, rule_out=rival)
+    alternative = FOURTH_ROOT if larger_sizes.must_rule_out_fourth_root(arm) else SQRT
+    log_growth = partial(rules.assess_log_growth, arm, rule_out=alternative)
     sizes, plain = arm.sizes, _can_use_two_subnet_reference(arm, law)
     modelled, registered = arm.meets(*MODELLED), plain or arm.meets(*LECTURES_NETWORK)
     # A model of rounds has no network, and its groups may be too large for a reference.

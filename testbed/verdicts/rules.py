@@ -1,4 +1,4 @@
-"""Decision rules that several claims use: logarithmic growth, and agreement with an oracle.
+"""Decision rules that several claims use: logarithmic growth, and agreement with a reference model.
 
 The rules and their bounds are those of the registered claims. A claim file puts them in words and
 gives the reasons for its margins.
@@ -119,29 +119,19 @@ def assess_log_growth(
     `EXPONENT_REFUTES`. `higher_by` raises both bounds. Means that lack a run which the time limit
     ended are lower bounds: they support nothing, and refute only if they understate the exponent.
     """
-    times = {n: arm.values(column, n) for n in arm.sizes}
-    finished = {n: t[np.isfinite(t)] for n, t in times.items()}
-    for n in arm.sizes if "draw" in arm.rows else ():
-        if len(draws := arm.label_draws(n)[np.isfinite(times[n])]):
-            finished[n] = compute_run_rates(finished[n], np.ones(len(draws)), draws)
+    finished = {n: _sample_finished_runs(arm, column, n) for n in arm.sizes}
     reach = size_tests.Reach.from_arm(arm, column)
     notes = [reach.describe()]
     blocks = list(arm.blocks())
-    # The finished runs of such a size are its fastest, so their mean would hide growth.
-    doubts = [
-        f"only {reach.shares[n].successes} of {len(times[n])} runs with {n:,} hosts reached "
-        + reach.goal.replace("node", "host")
-        for n in reach.unproven[:1]
-    ]
     cut_sizes = [*cut_short.count_by_size(arm, column)]
-    doubts = doubts or [*cut_short.list_reasons(arm, column)]
+    doubts = _explain_unproven_reach(arm, column, reach) or [*cut_short.list_reasons(arm, column)]
     has_means = not blocks and all(len(t) > 1 for t in finished.values())
     means = {n: estimates.mean(t) for n, t in finished.items()} if has_means else {}
     growth = growth_classes.Growth(means)
-    shown = (
-        log_law.describe_growth(growth, subject) if growth.has_enough_sizes and not doubts else ""
-    )
-    has_sizes = len(times) >= LEAST_SIZES and max(times) >= LEAST_SPAN * min(times)
+    shown = ""
+    if growth.has_enough_sizes and not doubts:
+        shown = log_law.describe_growth(growth, subject)
+    has_sizes = len(finished) >= LEAST_SIZES and max(finished) >= LEAST_SPAN * min(finished)
     if not has_sizes and reach.p_refute > growth_classes.SURE_ALPHA:  # missed hosts need no series
         blocks.append(
             f"sizes {arm.sizes}: needs at least {LEAST_SIZES} sizes, with the largest at least "
@@ -178,6 +168,27 @@ def assess_log_growth(
         reach=of_reach,
         exceeds_log=bool(measured) and growth.has_enough_sizes and growth.surely_exceeds_log,
     )
+
+
+def _sample_finished_runs(arm: Arm, column: str, nodes: int) -> Floats:
+    """Returns the finite values of a column at one size. Runs that shared a start of a program are
+    averaged into one sample."""
+    values = arm.values(column, nodes)
+    is_finite = np.isfinite(values)
+    if "draw" in arm.rows and len(draws := arm.label_draws(nodes)[is_finite]):
+        return compute_run_rates(values[is_finite], np.ones(len(draws)), draws)
+    return values[is_finite]
+
+
+def _explain_unproven_reach(arm: Arm, column: str, reach: size_tests.Reach) -> list[str]:
+    """Returns a reason against support if too few runs of some size reached every host. The
+    finished runs of such a size are its fastest, so their mean would hide growth."""
+    if not reach.unproven:
+        return []
+    nodes = reach.unproven[0]
+    finished, total = reach.shares[nodes].successes, len(arm.values(column, nodes))
+    goal = "half of the hosts" if column == "rounds_to_half" else "every host"
+    return [f"only {finished} of {total} runs with {nodes:,} hosts reached {goal}"]
 
 
 def _list_small_group_blocks(arm: Arm, exponent: estimates.Estimate | None) -> list[str]:

@@ -1,4 +1,4 @@
-"""Selects runs that belong together from run directories, for claims and plots.
+"""Groups comparable runs from run directories, for claims and plots.
 
 An *arm* is one protocol under one set of conditions, over all its sizes. Runs with the same
 conditions are one arm, even if they are in several run directories. But emulated and simulated runs
@@ -45,7 +45,7 @@ CONDITIONS = (
     "loss_ratio",
     "faults",
 )
-"""The conditions on which the right answer depends, besides the size."""
+"""The conditions on which a prediction depends, besides the size."""
 
 LEAST_RUNS = 10
 """The fewest runs for a cell. With fewer, its standard deviation is too uncertain."""
@@ -53,14 +53,18 @@ LEAST_RUNS = 10
 
 @dataclass(frozen=True)
 class Arm:
-    """The rows of one protocol under one set of conditions, including voided ones.
+    """The runs of one protocol under one set of conditions, across all network sizes.
 
-    `rows.directory` is the index of the row's run directory in the given list.
+    The name comes from controlled trials, where an arm is the group that gets one treatment. For
+    example, all runs of push with 10% loss on 16 to 256 hosts form one arm.
     """
 
     protocol: str
     conditions: dict[str, Any]
+    """The settings that all its runs have in common, in the form that a verdict reports them."""
     rows: pd.DataFrame
+    """The measurements, including those of void runs. An arm may combine several run directories,
+    and the column `directory` has the index of each row's."""
     options: dict[str, Any] = field(default_factory=dict)
     """The protocol's options that have no column of their own, such as `k_counter` of rumor."""
     parameters: dict[str, Any] = field(default_factory=dict)
@@ -68,7 +72,7 @@ class Arm:
     faults: tuple[Fault, ...] = ()
     """The faults as data; `conditions` has them as text."""
     cells: tuple[Conditions, ...] = ()
-    """The conditions of each size, from the smallest. `conditions` is a view of them."""
+    """The conditions of each size, from the smallest. `conditions` summarises them."""
     varied_parameters: tuple[str, ...] = ()
     """The `parameters` in which another arm of its protocol and topology differs."""
 
@@ -94,7 +98,7 @@ class Arm:
 
     @property
     def unfinished(self) -> pd.DataFrame:
-        """The healthy rows of runs that ended before every node had everything."""
+        """The valid rows of runs that ended before every node had received every multicast."""
         rows = self.healthy
         missed = np.zeros(len(rows), bool)
         if "rounds_to_all" in rows:
@@ -105,7 +109,7 @@ class Arm:
 
     @property
     def unfinished_cells(self) -> list[Conditions]:
-        """The cells of the runs that ended before every node had everything. If all such runs of a
+        """The cells of the runs that missed a delivery. If all such runs of a
         cell went on past its `horizon_rounds`, that is raised to the length of the shortest."""
         rows, cells = self.unfinished, []
         for cell in self.cells:
@@ -119,7 +123,7 @@ class Arm:
 
     @property
     def healthy(self) -> pd.DataFrame:
-        """The rows that are not voided."""
+        """The valid rows, which are those of runs that are not void."""
         voided = self.rows["voided"].to_numpy(bool)
         return self.rows[~voided] if voided.any() else self.rows.copy(deep=False)
 
@@ -134,7 +138,7 @@ class Arm:
         return count_runs(self.rows[self.rows["voided"].to_numpy(bool)])
 
     def values(self, column: str, nodes: int) -> NDArray[np.float64]:
-        """Returns a column's values in the healthy rows of one size."""
+        """Returns a column's values in the valid rows of one size."""
         return self._select_healthy_column(column, nodes).to_numpy(dtype=float)
 
     def label_draws(self, nodes: int) -> NDArray[Any]:
@@ -150,7 +154,7 @@ class Arm:
         return rows[column].take(np.flatnonzero(wanted))
 
     def curves(self, nodes: int) -> NDArray[np.float64]:
-        """Returns a row for each healthy run of a size: the rounds after which 1, 2, ... correct
+        """Returns a row for each valid run of a size: the rounds after which 1, 2, ... correct
         nodes had the multicast. A time is infinite for a node that never had it."""
         of_size = self._select_healthy_column("infected_at", nodes)
         return np.array(of_size.dropna().tolist(), dtype=float)

@@ -1,4 +1,5 @@
-"""Series of networks of growing size, and whether a series can show a law of growth."""
+"""Groups runs into series of growing networks, and checks whether a series can show a growth
+rate."""
 
 from bisect import insort
 from collections.abc import Sequence

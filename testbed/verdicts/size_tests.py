@@ -1,4 +1,5 @@
-"""Tests of single sizes, so that a mean or a share over all sizes cannot hide a bad one."""
+"""Tests each network size separately, so that a figure over all sizes cannot hide one that
+fails."""
 
 import math
 from collections.abc import Mapping

@@ -1,4 +1,5 @@
-"""Protocols that a user wrote. A verdict on their runs says nothing about the lecture's claims."""
+"""Handles protocols that a user wrote. A verdict on their runs says nothing about the lecture's
+claims."""
 
 import math
 from collections.abc import Callable, Iterator, Sequence

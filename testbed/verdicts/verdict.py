@@ -1,9 +1,10 @@
-"""Makes verdicts of findings, by rules that all claims share.
+"""Turns the measurements for claims into verdicts, by rules that all claims share.
 
-A claim's `judge` returns *findings*: an estimate, p for support, p for refutation, and reasons
-against a verdict. `decide` makes the verdicts of all claims together, because the level of each
-test depends on the others. Holm's procedure runs over the claim's registered family, even if only a
-part was run, once for support and once for refutation.
+A claim's function `judge` returns *findings*. Each has an estimate, a p-value for support, a
+p-value for refutation, and any reasons against a verdict. `decide` makes the verdicts of all claims
+together, because the level of each test depends on the others. A *family* is a group of claims that
+share one error rate. Holm's procedure covers all tests of a family, even if only some were run,
+once for support and once for refutation.
 """
 
 import math
@@ -51,13 +52,19 @@ class Curve(TypedDict):
 
 @dataclass(frozen=True)
 class Finding:
-    """One part of a claim, measured under one set of conditions, before its verdict."""
+    """The measurement and test result for one part of a claim, before it gets a verdict.
+
+    A claim has one finding per part and set of conditions. `decide` corrects the p-values of all
+    findings for multiple testing, and turns each finding into a `Verdict`.
+    """
 
     claim: str
+    """The claim's id, such as "C11", or `BOUND` for a user's claim."""
     part: str
     statement: str
     source: str
     expected: str
+    """The verdict that was expected before the runs."""
     conditions: Mapping[str, Any] = field(default_factory=dict)
     predicted: float | estimates.Interval = math.nan
     """An interval if theory gives only bounds."""
@@ -67,60 +74,64 @@ class Finding:
     """The part holds if the value lies between these bounds. An infinite bound makes the test
     one-sided."""
     p_support: float = 1.0
+    """The p-value of the test that the part holds. A small value supports it."""
     p_refute: float = 1.0
+    """The p-value of the test that the part is false. A small value refutes it."""
     skipped: str = ""
-    """The reason why it was not judged."""
+    """The reason why the part was not tested; empty if it was."""
     blocks: tuple[str, ...] = ()
-    """Reasons against any verdict, because the runs may not be judged."""
+    """Reasons why the runs can neither support nor refute the part, such as too many void runs."""
     doubts: tuple[str, ...] = ()
-    """Reasons against support, but not against refutation."""
+    """Reasons why the runs cannot support the part, although they can still refute it."""
     refutation: str = ""
-    """The fact that refutes the claim, if it is not only the measured number."""
+    """The fact that refutes the claim, if the measured number alone does not explain it."""
     notes: tuple[str, ...] = ()
     runs: int = 0
     voided: int = 0
+    """How many of the `runs` are void, and so were left out."""
     evidence: str = "emulated"
     check: bool = False
-    """Whether it only checks the testbed. Then it is not in the family, and is never `refuted`."""
+    """Whether it is a sanity check of the testbed. A check is left out of the correction for
+    multiple testing, and is never refuted."""
     plot: str = ""
     details: tuple[Mapping[str, Any], ...] = ()
-    """Rows for a table of the claim's own, with the parts of the number."""
+    """The rows of a table that breaks down the measured value, for example by size."""
     own: str = ""
-    """The user's protocol that was judged in place of the claim's. Then the claim itself is neither
-    supported nor refuted."""
+    """The name of the user's protocol, if it was tested in place of the claim's protocol. The claim
+    itself is then neither supported nor refuted."""
     achieved_loss_ratio: float | None = None
-    """The share of the packets that the kernel dropped in the runs with loss, if the claim is about
-    loss. None for simulations."""
+    """The fraction of the packets that the kernel dropped in the runs with loss, if the claim is
+    about loss. None for simulations."""
     assumption: str = ""
     """The assumption that these runs do not meet, if that is why it is `skipped`."""
     from_model: bool = False
-    """Whether a model of the protocol gave the numbers, and not its code."""
+    """Whether the numbers come from a model of the protocol, instead of its code."""
     curves: tuple[Curve, ...] = ()
-    """For the claim's pictures on the page."""
+    """The data of the claim's charts in the HTML report."""
     summary: str = ""
-    """Replaces `Part.summary` and `Part.says` where these would not be true of the network."""
+    """Replaces `Part.summary` and `Part.says` if these would not be true of the network."""
     shown: str = ""
     """What the runs showed, in plain words and true whatever the verdict, such as "the load grows
     like N over 8 to 128 hosts". It is printed in the claim's line."""
     remedy: str = ""
-    """What the user can do if the part is open or not judged, unless more runs are the remedy."""
+    """What the user can do if the part is open or untested, unless more runs are the remedy."""
     clock: str = ""
-    """Of the runs on hosts: "real" or "skip"; empty for other evidence."""
+    """For emulated runs, "real" or "skip" (virtual time); otherwise empty."""
     length: Mapping[str, int] = field(default_factory=dict)
-    """The setting that makes more runs, `repeats` or `rounds`, with the value that these have."""
+    """The settings that would add samples, `repeats` or `rounds`, with their current values."""
     reach_shown_up_to: int = 0
     """The largest size for which the runs show that 95% of them reach every host; 0 if the part is
     not about that."""
     further_test: str = ""
-    """What else `p_support` tests. It continues "not shown to be", if the part is open although its
-    interval lies within the margin."""
+    """Any other condition that `p_support` tests. It completes the phrase "not shown to be", if the
+    part is open although its interval lies within the margin."""
     unfinished_runs: frozenset[tuple[int, int]] = frozenset()
     """The cell and the seed of each run that missed a host."""
     missed_pattern: str = ""
-    """What the missed hosts have in common. It follows the reason of a refutation."""
+    """What the missed hosts have in common. It is printed after the reason for a refutation."""
     assumption_details: str = ""
-    """What the runs have instead of the `assumption`, and how to meet it. The text is appended to
-    the assumption, so it begins with a space or a punctuation mark."""
+    """How the runs violate the `assumption`, and how to meet it. The text is appended to the
+    assumption, so it begins with a space or a punctuation mark."""
     needed_runs: int = 0
     """The estimated total of `repeats` that decides a user's claim, if it is open only for lack of
     runs and its test stays valid while runs are added. Otherwise 0."""

@@ -1,4 +1,4 @@
-"""The load of all routers together. A plot can divide it by router or by level."""
+"""Metrics of the total load of all routers. A plot can break it down by router or by level."""
 
 import numpy as np
 import pandas as pd

@@ -1,4 +1,4 @@
-"""The load of the router and of the link that carry most.
+"""Metrics of the load on the busiest router and the busiest link.
 
 They are chosen once for a cell, by their mean. The highest count of each single round would mostly
 measure chance. Among many that carry the same, the highest mean is still a little too high.

@@ -1,4 +1,4 @@
-"""What nodes send and hear.
+"""Metrics of the datagrams that nodes send and receive.
 
 Datagrams with data are of types with `Message.DATA = True`; the others are requests,
 acknowledgements, digests and so on. A datagram for a group is sent once, and heard by each member.

@@ -1,4 +1,4 @@
-"""The decorator that makes a metric of a function."""
+"""The decorator that declares a function as a metric."""
 
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""How a reader sees a metric: its words, its unit, and the tables and plots that show it."""
+"""Defines how a metric is displayed: its label, its unit, and the tables and plots that show it."""
 
 import math
 from collections.abc import Mapping

@@ -1,4 +1,4 @@
-"""The outcome of a run: who counts, why it ended, and over what time.
+"""Metrics of a run's outcome: which hosts are counted, why it ended, and how long it was measured.
 
 The hosts that are reached, missed, dead and cut off at the end of a run add up to N.
 """

@@ -1,5 +1,5 @@
-"""What is known of programs alone: the memory and processor time of a host's processes, and the
-messages that the testbed carries for nodes written for Maelstrom.
+"""Metrics that only external programs have: the memory and CPU time of a host's processes, and the
+messages that the testbed relays for nodes written for Maelstrom.
 
 The testbed measures memory and processor time every 2 s, so shorter runs have none.
 """

@@ -1,4 +1,4 @@
-"""The faults of the runs as data. The column `faults` has them in words."""
+"""Reads the faults of each cell from the manifest. The column `faults` has them in words."""
 
 from collections.abc import Mapping
 from dataclasses import fields, replace

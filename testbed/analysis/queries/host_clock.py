@@ -1,4 +1,4 @@
-"""Names the clock with which some runs on hosts were made."""
+"""Names the clock, real or virtual, that some emulated runs used."""
 
 from collections.abc import Iterable
 

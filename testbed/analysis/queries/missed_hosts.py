@@ -1,5 +1,5 @@
-"""What the hosts have in common that the runs of a cell missed: a subnet, a group, the side away
-from the source, or one host.
+"""Finds what the hosts that a cell's runs missed have in common: a subnet, a group, the far side of
+the network from the source, or being the same host.
 
 A pattern counts only if chance does not explain it. The null hypothesis is that each run missed a
 uniformly random set of its receivers, of the size that it did miss. That is true of uniform gossip.

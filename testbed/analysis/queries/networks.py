@@ -1,4 +1,4 @@
-"""Builds the network of a cell again from the manifest, and sums up its paths."""
+"""Rebuilds a cell's network from the manifest, and computes the loss and delay of its paths."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Plays the stored timelines of faults again, up to the end of each run."""
+"""Replays the stored timelines of faults, up to the end of each run."""
 
 import math
 from collections.abc import Collection, Iterator, Mapping

@@ -1,4 +1,4 @@
-"""How late the times of a program may be, because the testbed polls it with `ask`."""
+"""Estimates the error in a program's times that comes from polling it with `ask`."""
 
 import pandas as pd
 

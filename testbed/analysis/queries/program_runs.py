@@ -1,4 +1,4 @@
-"""Runs whose nodes were programs. Such nodes write no trace, and some have no gossip period."""
+"""Queries on runs of external programs. These write no trace, and some have no gossip period."""
 
 from collections.abc import Mapping
 from typing import Any

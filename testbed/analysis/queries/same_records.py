@@ -1,4 +1,4 @@
-"""Compares runs on hosts with `clock = "skip"` and their simulation, record by record."""
+"""Compares emulated runs in virtual time with their simulation, record by record."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,6 +1,8 @@
-"""Lets a validation judge its claims early, without a higher error rate.
+"""Lets a validation test its claims early, without a higher error rate.
 
 A validation that stops as soon as its claims are decided needs fewer runs, but tests several times.
+Each of these interim analyses is called a *look*.
+
 With 5% at each of three looks, 11% of the validations would err. So the error rate is divided among
 the looks beforehand [Lan & DeMets 1983]: up to a share t of the runs, alpha t^3 may be spent
 [Jennison & Turnbull 2000, 7.2], which leaves most for the end.

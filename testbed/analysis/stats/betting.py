@@ -1,4 +1,4 @@
-"""A test of a mean that is valid for any distribution, however often one looks at the runs.
+"""A test of a mean that is valid for any distribution, even if it is repeated as runs are added.
 
 Each independent run settles a bet that cannot gain on average if the claim is false. The capital
 therefore ever grows by a factor of 1/p with a probability of at most p (Ville's inequality).

@@ -1,4 +1,4 @@
-"""A share of runs that come in clusters, such as runs with the same dead hosts.
+"""Estimates a fraction of runs that come in clusters, such as runs with the same dead hosts.
 
 At worst, all runs of a cluster have the same result. So the exact interval and test take the share
 of all runs, but only as many trials as there are clusters. The successes may then be a fraction.

@@ -1,8 +1,9 @@
-"""Classifies how a mean grows with the number of hosts, and has the words for the result.
+"""Classifies how a mean grows with the number of hosts, and describes the result in words.
 
-A law is named only if it fits the means, and if the sizes tell it from its neighbours. It describes
-the sizes that ran, so its words come with their range. docs/internals/statistics.md has the error
-rates. This module needs no `scipy.optimize`, unlike `growth_fit`, because headlines use it.
+A *law* is a growth rate, such as log N. One is named only if it fits the means, and if the sizes
+distinguish it from similar ones. It describes the sizes that ran, so its description includes their
+range. docs/internals/statistics.md has the error rates. This module needs no `scipy.optimize`,
+unlike `growth_fit`, because headlines use it.
 """
 
 import math
@@ -46,7 +47,7 @@ LINEAR_EXPONENTS = (0.8, 1.2)
 """Over 16..256 hosts, N / log N has the exponent 0.75, and N log N has 1.25."""
 
 SQRT, FOURTH_ROOT = "sqrt N", "N^(1/4)"
-RIVALS: dict[str, Callable[[Floats], Floats]] = {
+ALTERNATIVES: dict[str, Callable[[Floats], Floats]] = {
     "log log N": lambda n: np.log(np.log(n)),
     "log^2 N": lambda n: np.log(n) ** 2,
     FOURTH_ROOT: lambda n: n**0.25,
@@ -67,7 +68,7 @@ class Growth:
 
     @cached_property
     def law(self) -> str:
-        """The law of growth that the means show: "constant", "log N", "N", "power" or
+        """The growth rate that the means show: "constant", "log N", "N", "power" or
         "undecided"."""
         if not self.has_enough_sizes:
             return UNDECIDED
@@ -186,16 +187,18 @@ class Growth:
         bound, and the times of gossip bend downwards in small groups."""
         return not self.exceeds_log and self.excess.p_below(MAX_EXCESS) < 1 - LEVEL
 
-    def log_lead(self, rival: str) -> float:
-        """Returns how much better log N fits than one of `RIVALS`, as a difference in AIC."""
+    def log_lead(self, alternative: str) -> float:
+        """Returns how much better log N fits than one of `ALTERNATIVES`, as a difference in AIC."""
         sizes, values, errors = self._arrays
-        of_rival = _line_chi_square(RIVALS[rival](sizes), values, errors)
-        return of_rival - _line_chi_square(np.log(sizes), values, errors)
+        of_alternative = _line_chi_square(ALTERNATIVES[alternative](sizes), values, errors)
+        return of_alternative - _line_chi_square(np.log(sizes), values, errors)
 
     @property
     def not_ruled_out(self) -> list[str]:
-        """The `RIVALS` that fit nearly as well as log N, or better."""
-        return [rival for rival in RIVALS if self.log_lead(rival) <= DELTA_AIC]
+        """The `ALTERNATIVES` that fit nearly as well as log N, or better."""
+        return [
+            alternative for alternative in ALTERNATIVES if self.log_lead(alternative) <= DELTA_AIC
+        ]
 
     @cached_property
     def _arrays(self) -> tuple[Floats, Floats, Floats]:

@@ -1,5 +1,5 @@
-"""Finds the law by which a dissemination time grows. It fits several laws and compares them by
-Akaike's criterion.
+"""Finds the growth rate, or *law*, of a dissemination time. It fits several laws and compares them
+by Akaike's criterion.
 
 Each law is fitted to the single runs, with the variance of each size. Up to a constant, that is the
 same as chi-square on the means of the sizes [Burnham & Anderson 2002, 2.2]. So the number of runs

@@ -1,4 +1,4 @@
-"""The share of a stream that full packets can deliver, if copies are distributed evenly.
+"""The fraction of a stream that full packets can deliver, if copies are distributed evenly.
 
 Model [derived here from the lecture's "Epidemic Multicast": targets are uniform]: each node gets B
 b / P copies a second, and the stream has `load` times as many multicasts a second. So on average a

@@ -1,9 +1,10 @@
-"""The share of a finite group that infect-and-die push misses.
+"""The fraction of a finite group that infect-and-die push misses.
 
 Model: each infected node sends `fan_out` messages, each to one of the N-1 others, drawn with
 replacement. The order of the messages does not change whom they reach, so they are sent one by one
 until none is left. That is exact, and includes the epidemics that die out early. For large
-groups it tends to the solution of r = 1 - exp(-b q r) [Kermack & McKendrick 1927].
+groups it tends to 1 - r, where r = 1 - exp(-b r), and b is the number of a node's messages that
+arrive [Kermack & McKendrick 1927].
 """
 
 import numpy as np

@@ -1,4 +1,4 @@
-"""A reference for the time that push takes to reach all hosts of any network.
+"""A reference simulation of the time that push takes to reach all hosts of any network.
 
 Model: `testbed.simulator.oracles.epidemics`, with the network's groups, and with the loss and the
 mean delay of each path.

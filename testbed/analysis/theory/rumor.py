@@ -1,4 +1,4 @@
-"""Mean fields of rumor mongering: how many nodes it never reaches, and at what traffic.
+"""Mean-field models of rumor mongering: how many nodes it misses, and how much traffic it sends.
 
 Model: fractions s susceptible, i infective (gossiping), the rest removed, with one uniform partner
 a cycle [Demers et al., Epidemic algorithms for replicated database maintenance, PODC 1987 and

@@ -13,7 +13,6 @@ from dataclasses import replace
 from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.theory.target_laws import NESTED
-from testbed.claims.lecture import uniform_core_load
 from testbed.claims.rules import target_check, three_levels
 from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
@@ -117,7 +116,7 @@ def assess(arm: Arm) -> Finding:
         return CLAIM.finding(LOAD, arm, blocks=blocks)
     lossy = not all(math.isclose(expected[n], sent[n]) for n in sent)
     formula = f"{branches} b{', adjusted for loss before the core' if lossy else ''}"
-    counted = {n: uniform_core_load.load(arm, n) for n in arm.sizes}
+    counted = {n: arm.core_load(n) for n in arm.sizes}
     loads = {n: load.scaled(1 / expected[n]) for n, load in counted.items()}
     worst = max(loads, key=lambda n: abs(loads[n].value - 1))
     return CLAIM.finding(

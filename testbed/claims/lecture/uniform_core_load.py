@@ -1,13 +1,13 @@
 """C11: uniform target choice loads the core router in proportion to N.
 
-The core router's kernel counts the packets in both directions while every node spreads the
-multicast. With two equal subnets, N/2 of the N-1 possible targets are across the core, so
-b N^2 / (2 (N-1)) datagrams cross it per round. This is slightly more than b N/2, which is why the
-log-log slope from 16 to 256 nodes is 0.979 instead of 1.
+The core router's kernel counts the packets in both directions while all N nodes gossip
+(a saturated run), each to b targets per round. With two equal subnets, N/2 of the N-1 possible
+targets are across the core, so b N^2 / (2 (N-1)) datagrams cross it per round. This is slightly
+more than b N/2, which is why the log-log slope from 16 to 256 nodes is 0.979 instead of 1.
 
 On other networks, `theory.network_load` predicts the load and its exponent from the routes and
 losses. If one side of the core does not grow with N, the exponent is far below 1, and only the
-constant is tested. The growth rate does not depend on a fan-out, so it is tested for any protocol.
+constant is tested. The growth rate does not depend on b, so it is tested for any protocol.
 """
 
 from collections.abc import Mapping, Sequence
@@ -15,7 +15,7 @@ from dataclasses import replace
 from functools import partial
 from statistics import fmean
 
-from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.stats.growth_classes import LINEAR, LINEAR_EXPONENTS, Growth
 from testbed.analysis.theory.target_laws import UNIFORM
 from testbed.claims.rules import constant_load, target_check
@@ -29,6 +29,7 @@ from testbed.verdicts.verdict import Finding
 
 PROTOCOL = "push"
 FORM, CONSTANT = "form", "constant"
+"""The parts of the claim: the load grows linearly, and its value matches the formula."""
 
 CLAIM = Claim(
     id="C11",
@@ -92,62 +93,71 @@ CLAIM = Claim(
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = size_series.join_size_series(
-        select_saturated_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
-    )
+    """Returns the measurements for C11, from all saturated runs of push in the tables. `stand_in`
+    may map "push" to a user's protocol, which is then tested in its place."""
+    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+    arms = size_series.join_size_series(select_saturated_arms(tables, protocol))
     findings = CLAIM.each(arms, partial(assess, is_replaced=PROTOCOL in stand_in))
     return findings or CLAIM.not_run(FORM, CONSTANT, because="no saturated run of push")
 
 
 def assess(arm: Arm, *, is_replaced: bool = False) -> list[Finding]:
-    """Returns the findings on the growth of an arm's core load, and on its ratio to the
-    prediction."""
-    formula = predicted_load.predict_core_load_by_size(arm, UNIFORM)
-    if blocks := predicted_load.list_blocks(arm, formula):
-        return [CLAIM.finding(part, arm, blocks=blocks) for part in (FORM, CONSTANT)]
+    """Returns two findings on the runs of one configuration: how their core load grows with N, and
+    its ratio to the prediction. `is_replaced` means that a user's protocol ran instead of push."""
+    predicted = predicted_load.predict_core_load_by_size(arm, UNIFORM)
+    if problems := predicted_load.list_blocks(arm, predicted):
+        return [CLAIM.finding(part, arm, blocks=problems) for part in (FORM, CONSTANT)]
     growth = predicted_load.measured_growth(arm)
-    form = replace(_assess_growth(arm, growth), shown=predicted_load.describe_core_load(growth))
+    on_growth = _assess_growth(arm, growth)
+    on_growth = replace(on_growth, shown=predicted_load.describe_core_load(growth))
     if is_replaced:
-        form = constant_load.add_growth_test(form, arm, growth_laws.LINEAR)
-    if size_series.is_registered_series(arm) and (blocks := size_series.list_size_blocks(arm)):
-        return [form, CLAIM.finding(CONSTANT, arm, blocks=blocks)]
-    each = (
-        f"N={n}: {load.value:.1f}, formula {formula[n]:.1f}" for n, load in growth.means.items()
-    )
-    constant = CLAIM.finding(
+        on_growth = constant_load.add_growth_test(on_growth, arm, growth_laws.LINEAR)
+    if size_series.is_registered_series(arm) and (problems := size_series.list_size_blocks(arm)):
+        return [on_growth, CLAIM.finding(CONSTANT, arm, blocks=problems)]
+
+    comparisons, ratios = [], {}
+    for nodes, load in growth.means.items():
+        comparisons.append(f"N={nodes}: {load.value:.1f}, formula {predicted[nodes]:.1f}")
+        if predicted[nodes]:
+            ratios[f"N={nodes}"] = load.scaled(1 / predicted[nodes])
+    on_constant = CLAIM.finding(
         CONSTANT,
         arm,
-        summary="the load is as predicted" if form.skipped else "",
+        summary="the load is as predicted" if on_growth.skipped else "",
         predicted=1.0,
-        measured=predicted_load.estimate_ratio_to_prediction(arm, formula),
-        each_size={
-            f"N={n}": load.scaled(1 / formula[n]) for n, load in growth.means.items() if formula[n]
-        },
+        measured=predicted_load.estimate_ratio_to_prediction(arm, predicted),
+        each_size=ratios,
         unit=f"packets per round, divided by {_describe_formula(arm)}",
-        notes=(", ".join(each),),
+        notes=(", ".join(comparisons),),
         details=rules.tabulate_by_size(growth.means),
     )
-    return [form, constant]
+    return [on_growth, on_constant]
 
 
 def _assess_growth(arm: Arm, growth: Growth) -> Finding:
     """Returns the finding on whether the load grows in proportion to N, whatever its constant."""
-    if too_few := size_series.report_too_few_sizes(CLAIM, FORM, arm):
-        return too_few
-    routes = predicted_load.predicted_growth(arm, UNIFORM)
-    predicted, margin = round(routes.exponent.value, 9), CLAIM.parts[FORM].margin
+    if too_few_sizes := size_series.report_too_few_sizes(CLAIM, FORM, arm):
+        return too_few_sizes
+    predicted_growth = predicted_load.predicted_growth(arm, UNIFORM)
+    predicted = round(predicted_growth.exponent.value, 9)
+    is_linear = growth.law == LINEAR
     low, high = LINEAR_EXPONENTS
-    if growth.law != LINEAR and not low < routes.larger_sizes().exponent.value < high:
-        assumed = "a fixed fraction of the hosts is on each side of the core"
-        here = f"the routes predict a load that grows like N^{predicted:.2f}"
-        return size_series.report_unmet_assumption(CLAIM, FORM, arm, assumed, here)
+    if not is_linear and not low < predicted_growth.larger_sizes().exponent.value < high:
+        assumption = "a fixed fraction of the hosts is on each side of the core"
+        actual = f"the routes predict a load that grows like N^{predicted:.2f}"
+        return size_series.report_unmet_assumption(CLAIM, FORM, arm, assumption, actual)
+
+    # The margin is the range of exponents that support the claim. On networks other than the
+    # lecture's two equal subnets, it is centred on the predicted exponent instead of 1.
+    margin = CLAIM.parts[FORM].margin
     if not (margin.low < predicted < margin.high and arm.meets(*predicted_load.LECTURES_NETWORK)):
-        margin = Interval(*(predicted + bound - 1 for bound in margin))
+        margin = Interval(predicted + margin.low - 1, predicted + margin.high - 1)
     measured, unit = growth.exponent, "growth exponent of packets per round"
-    if growth.law == LINEAR and not margin.low < measured.value < margin.high:
+    if is_linear and not margin.low < measured.value < margin.high:
+        # In a load of a + c N, the constant a distorts the exponent less at the larger sizes.
         measured, margin = growth.larger_sizes().exponent, Interval(low, high)
         predicted, unit = 1.0, f"{unit}, for {growth.larger_sizes().size_range}"
-    misfit = growth.law != LINEAR and routes.law == LINEAR
+    is_unexpectedly_nonlinear = not is_linear and predicted_growth.law == LINEAR
     return CLAIM.finding(
         FORM,
         arm,
@@ -155,7 +165,7 @@ def _assess_growth(arm: Arm, growth: Growth) -> Finding:
         measured=measured,
         margin=margin,
         unit=unit,
-        doubts=(predicted_load.NOT_LINEAR,) if misfit else (),
+        doubts=(predicted_load.NOT_LINEAR,) if is_unexpectedly_nonlinear else (),
         notes=(", ".join(f"N={n}: {load.value:.1f}" for n, load in growth.means.items()),),
         details=rules.tabulate_by_size(growth.means),
     )
@@ -164,16 +174,11 @@ def _assess_growth(arm: Arm, growth: Growth) -> Finding:
 def _describe_formula(arm: Arm) -> str:
     if not arm.meets(*predicted_load.LECTURES_NETWORK):
         return "the prediction from routes and losses"
-    lossy = any(share_reaching_core(arm, nodes) < 1 for nodes in arm.sizes)
+    lossy = any(_compute_fraction_reaching_core(arm, nodes) < 1 for nodes in arm.sizes)
     return f"b N^2 / (2 (N-1)){', adjusted for loss before the core' if lossy else ''}"
 
 
-def load(arm: Arm, nodes: int) -> Estimate:
-    """Returns the measured packets through the core in a round of one multicast, at one size."""
-    return arm.core_load(nodes)
-
-
-def share_reaching_core(arm: Arm, nodes: int) -> float:
-    """Returns the share of the packets between the two subnets that is not lost before the core.
+def _compute_fraction_reaching_core(arm: Arm, nodes: int) -> float:
+    """Returns the fraction of the packets between the two subnets that is not lost before the core.
     Both subnets send equally many."""
     return fmean(arm.cell(nodes).reaching_core) if arm.cells else 1.0

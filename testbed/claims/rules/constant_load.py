@@ -1,4 +1,4 @@
-"""Whether the load of the core is O(1), under any protocol and whatever its constant.
+"""Tests whether the core's load is O(1), for any protocol and any constant.
 
 `add_growth_test` also serves other growth rates of the load.
 """

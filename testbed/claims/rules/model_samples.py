@@ -1,4 +1,4 @@
-"""Samples for claims, drawn by the simulator's engines, each once in a validation.
+"""Draws samples for claims from the simulator's engines, once per validation.
 
 A sample's seed depends on the validation's seed, the engine and the conditions. So a claim gets the
 same runs, no matter which other claims are judged. The manifest of the validation lists all

@@ -1,4 +1,5 @@
-"""What runs of a single size show of a claim about time: that a multicast reaches every host."""
+"""Tests the part of a claim about time that a single size can show: that a multicast reaches every
+host."""
 
 import math
 from collections.abc import Iterable

@@ -1,4 +1,4 @@
-"""For claims about the share of runs in which something happens.
+"""Helpers for claims about the fraction of runs in which an event occurs.
 
 Such a claim is about every variant that meets its assumptions. So their runs are counted together,
 and a note has the count of each. Runs on hosts are counted separately from simulated ones.

@@ -1,4 +1,4 @@
-"""Compares cells that skipped their idle time with small copies of them in real time.
+"""Compares cells that ran in virtual time with small copies of them in real time.
 
 A dissemination has the same seed in both, so the rounds to its last delivery are compared run by
 run. Of saturated cells, the core's packets a round are compared. The clocks disagree only if the

@@ -1,4 +1,4 @@
-"""Whether replicas of a database end with what was written.
+"""Checks whether the replicas of a database end up with the values that were written.
 
 Replicas can agree although each of them ignores the same writes. The notes of `STATE` are checksums
 of the data, so they are compared with the checksum of the data that should be there. That needs the

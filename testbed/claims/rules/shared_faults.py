@@ -1,4 +1,5 @@
-"""Counts draws of random faults in place of runs, if a claim judges a replacement.
+"""Counts independent draws of random faults instead of runs, when a claim is tested on a user's
+protocol.
 
 Claims count runs, because it does not matter which hosts die if targets are uniform. A program or
 a user's protocol may have special hosts. At worst, all runs of a draw then have the same result.

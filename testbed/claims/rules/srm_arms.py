@@ -1,5 +1,5 @@
-"""Arms for SRM's losses: by which receivers lost a packet, and by the parts of SRM that were
-switched off."""
+"""Groups SRM's losses by which receivers lost a packet, and by which mechanisms were switched
+off."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""A check for each claim that rests on random choice: do nodes draw receivers as they should?
+"""Checks that nodes choose their targets with the distribution (`law`) that a claim assumes.
 
 Times, message counts and the load of the core can look right although nodes draw their targets
 wrongly. The recorded sends reveal that. A claim states as data how it assumes that the nodes of a

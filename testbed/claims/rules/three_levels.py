@@ -1,4 +1,4 @@
-"""The experiments with which every validation shows a hierarchy of three levels.
+"""Names the experiments with which every validation tests a hierarchy of three levels.
 
 They have fixed networks, which have no room for many settings of the other experiments, such as
 `nodes = 8`. So a validation leaves them out if the user changes conditions or protocols.

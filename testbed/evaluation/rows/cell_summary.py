@@ -46,7 +46,7 @@ from testbed.experiment.expect.metric_traits import fit_metric
 from testbed.records import computed, planned_runs
 from testbed.records.tables import CELL, RunTables, cached_frame
 from testbed.verdicts.bounds import cell_evidence, censoring, means, thresholds
-lazy from testbed.analysis.queries.load.core_rivals import find_busier_than_core
+lazy from testbed.analysis.queries.load.core_choice import find_busier_than_core
 
 LEVEL = 0.95
 """The confidence level of the intervals."""

@@ -1,4 +1,4 @@
-"""Lateness and refused sends that a fault caused, and that therefore do not void a run.
+"""Identifies lateness and failed sends that a fault caused, which do not make a run void.
 
 A node that was stopped begins its rounds late and finds a full queue. A restarted node starts late.
 `health` ignores events that were due at such a node during the fault, and sends of a node whose

@@ -1,4 +1,5 @@
-"""Counts the losses that the experiment did not ask for. It does so when no datagram is under way.
+"""Counts packet losses that the experiment did not configure, at moments when no datagram is in
+flight.
 
 Each count covers the time since the previous one, because different losses may be excused in each.
 `testbed.records.fidelity.conservation.unplanned_losses` says which losses count.

@@ -1,4 +1,4 @@
-"""Finds deliveries of multicasts that nobody sent. No node can tell: only the source knows."""
+"""Finds deliveries of multicasts that no node sent, which a receiver cannot detect on its own."""
 
 import numpy as np
 import pandas as pd

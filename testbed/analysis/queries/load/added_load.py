@@ -1,4 +1,5 @@
-"""The packets that a program's multicasts add to its idle traffic, and whether they stand out.
+"""Measures the packets that a program's multicasts add to its idle traffic, and whether the
+increase is significant.
 
 A batch has a row for the time in which its multicasts spread, and a tail until the traffic was
 idle again. docs/reference/programs.md has the method.

@@ -1,4 +1,4 @@
-"""What hosts have handed to their links, but the links have not carried when a run ends.
+"""Measures the data that is still queued on the hosts' links when a run ends.
 
 Model: a link with a rate is a queue that sends first in, first out. Its backlog at the end is the
 largest excess of the bytes since some send over what the rate carries since then [Lindley 1952].

@@ -1,4 +1,4 @@
-"""How near the runs of a cell came to the rates and queue limits of their links.
+"""Measures how close a cell's runs came to the rate and queue limits of their links.
 
 The figures are upper bounds, from the recorded sends of the busiest round. A host's link carries
 the packets from or to that host. A link between routers is taken to carry all packets between

@@ -1,4 +1,4 @@
-"""The rows of `batches` that have the counts of a single run of the agents."""
+"""Selects the rows of `batches` that each count a single run of the agents."""
 
 import numpy as np
 import numpy.typing as npt

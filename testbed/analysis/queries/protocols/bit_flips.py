@@ -1,5 +1,5 @@
-"""The consequences if a bit of replicated data flips at a node: how many nodes take the wrong data,
-and how much traffic that causes.
+"""Measures the effect of a flipped bit in a node's replicated data: how many nodes adopt the wrong
+data, and how much traffic that causes.
 
 The right data are the data that most nodes had when the bit flipped. While right updates still
 spread, a state does not tell right data from wrong, and the metric `misled` is missing.

@@ -1,4 +1,4 @@
-"""Compares what nodes say about each other with what really happened to them.
+"""Compares the nodes' reports of failures, joins and leaves with the events that really occurred.
 
 A node is *away* while it is dead or paused, and from its goodbye until it is back. For the nodes on
 the other side of a partition it is away, too. Nodes report in notes who has failed, left or joined

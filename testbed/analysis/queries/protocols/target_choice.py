@@ -1,4 +1,4 @@
-"""Compares the nodes that protocols contacted with the law by which they should choose them.
+"""Compares the nodes that protocols contacted with the distribution (`law`) that they declare.
 
 A *contact* is a datagram to one node that a node sends because a round of its own begins. Answers
 and copies that are passed on at once are no contacts. So contacts are found whatever messages a

@@ -1,4 +1,5 @@
-"""Checks a core that the testbed chose against the counts of the other routers and of the rings."""
+"""Checks whether a router or a ring of routers carried more traffic than the automatically chosen
+core."""
 
 from collections.abc import Iterator, Set
 from itertools import combinations
@@ -14,7 +15,7 @@ from topologies.graph import Graph
 from topologies.model.rings import Routers, find_possible_backbones, find_transit_rings
 
 _CLEARLY_MORE = 0.05
-"""A rival carries clearly more than the core from this share of the core's packets on."""
+"""A router or ring is clearly busier than the core if it carries this fraction more packets."""
 _MAX_NAMED = 8
 """The names of a larger ring would fill several lines."""
 
@@ -35,18 +36,18 @@ def find_busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_
     core_packets = batches["core_packets"][batches["cell"] == cell].sum()
     in_use = links[links["packets"] > 0] if graph.has_cycles else links
     used = nx.Graph(zip(in_use["source"], in_use["target"], strict=True))
-    rivals = [*_count_router_packets(graph, routers, links)]
+    candidates = [*_count_router_packets(graph, routers, links)]
     with_hosts = frozenset(subnet.router for subnet in graph.subnets)
     rings = _join_rings_at_core(graph, find_transit_rings(used, with_hosts))
     if not _has_equal_branches(graph, used):
         rings = find_possible_backbones(used, with_hosts) + rings
     elif core_packets and not spares_core:
-        rivals = []
+        candidates = []
     for ring in rings:
         if not ring <= graph.cores:
             packets = _count_ring_packets(graph, ring, routers, links, core_packets)
-            rivals.append((_label_ring(graph, used.subgraph(ring)), packets))
-    label, most = max(rivals, key=lambda rival: rival[1], default=("", 0))
+            candidates.append((_label_ring(graph, used.subgraph(ring)), packets))
+    label, most = max(candidates, key=lambda candidate: candidate[1], default=("", 0))
     # Counts of a few packets differ by chance: by about the root of their sum.
     margin = max(_CLEARLY_MORE * core_packets, 2 * (most + core_packets) ** 0.5)
     return label if most > core_packets + margin else ""
