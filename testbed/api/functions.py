@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, cast
 
 from testbed import machine
-from testbed.api import result_classes
 from testbed.api.result_classes import Comparison, Result, Sweep, Validation
 
 if TYPE_CHECKING:
@@ -159,6 +158,8 @@ def validate(
     `testbed remote add`. The other arguments are those of `run`. For the durations, see
     docs/reference/performance.md.
     """
+    from testbed.api import result_reader
+
     machine.refuse_windows()
     from testbed.api import call_arguments
     from testbed.api.call_arguments import (
@@ -210,7 +211,7 @@ def validate(
                 if stop.args:
                     stop.add_note("finished experiments are kept; pass resume=True to continue")
                 raise
-        return cast(Validation, result_classes.read_result(outcome.run_dir, outcome.notes))
+        return cast(Validation, result_reader.read_result(outcome.run_dir, outcome.notes))
 
 
 def sweep(
@@ -244,6 +245,8 @@ def sweep(
     the call resumes an interrupted sweep; with `resume=True`, it fails if there is none to resume.
     The other arguments are those of `run` and `validate`.
     """
+    from testbed.api import result_reader
+
     machine.refuse_windows()
     from testbed.api.call_arguments import (
         Arguments,
@@ -286,7 +289,7 @@ def sweep(
             except KeyboardInterrupt as stop:
                 stop.__notes__ = ["finished trials are kept; repeat the call to continue the sweep"]
                 raise
-        return cast(Sweep, result_classes.read_result(outcome.folder, outcome.notes))
+        return cast(Sweep, result_reader.read_result(outcome.folder, outcome.notes))
 
 
 def load(run: str | Path = "latest", *, results: str | Path = "results") -> Any:
@@ -296,6 +299,8 @@ def load(run: str | Path = "latest", *, results: str | Path = "results") -> Any:
     "validation" selects the newest validation, and "latest" selects the newest run. If the run was
     interrupted, its finished cells are loaded. No code stored with the run is executed.
     """
+    from testbed.api import result_reader
+
     machine.refuse_windows()
     from testbed.api.call_arguments import check_name_or_path, check_path, reword_errors
     from testbed.records import named_result
@@ -305,7 +310,7 @@ def load(run: str | Path = "latest", *, results: str | Path = "results") -> Any:
         name, folder = check_name_or_path("run", run), check_path("results", results)
         run_dir = named_result.find_result(name, folder)
         complete_interrupted(run_dir)
-        return result_classes.read_result(run_dir)
+        return result_reader.read_result(run_dir)
 
 
 def compare(

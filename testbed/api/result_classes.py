@@ -1,4 +1,4 @@
-"""What the Python functions return: results with DataFrames, figures and a picture for notebooks.
+"""Defines the results that the Python functions return, with their DataFrames, plots and reports.
 
 Everything is read from the run directory, so a loaded result equals a fresh one. pandas and
 matplotlib are loaded on first use.
@@ -29,13 +29,13 @@ if TYPE_CHECKING:
 
 _OPTION_COLUMNS = ("fan_out", "replacement", "retention")
 """The options that the table of runs always has."""
-_BRIEF = 160
-"""The repr of a result has the sentences of its headline that begin within so many characters."""
+_REPR_LENGTH = 160
+"""The repr of a result cuts its headline at the first end of a sentence after this length."""
 
 
 def _shorten_headline(headline: str) -> str:
-    rest, cut, _ = headline[_BRIEF:].partition(". ")
-    return headline[:_BRIEF] + rest + (". ..." if cut else "")
+    rest, cut, _ = headline[_REPR_LENGTH:].partition(". ")
+    return headline[:_REPR_LENGTH] + rest + (". ..." if cut else "")
 
 
 def _make_effects_frame(answer: Answer) -> pd.DataFrame:
@@ -59,7 +59,7 @@ def _reword_for_python(lines: Iterable[str]) -> list[str]:
 
 
 def _add_varied_settings(runs: pd.DataFrame, rows: Sequence[Row]) -> pd.DataFrame:
-    """Returns the runs with a column for each setting in which their cells, the `rows`, differ. An
+    """Returns the runs with a column for each setting that varies between the summary `rows`. An
     option or parameter gets a prefix if another column, such as a metric, has its name."""
     import pandas as pd
 
@@ -69,9 +69,11 @@ def _add_varied_settings(runs: pd.DataFrame, rows: Sequence[Row]) -> pd.DataFram
     columns: dict[str, Any] = {}
     for owner, table in ("protocol", "options"), ("topology", "parameters"), ("", ""):
         values = [cell_row.get_field(row, table) for row in rows] if table else settings
-        texts = [{name: repr(value) for name, value in own.items()} for own in values]
+        texts = [{name: repr(value) for name, value in fields.items()} for fields in values]
         for name in row_settings.list_differing(texts):
-            by_cell = {row["cell"]: own.get(name) for row, own in zip(rows, values, strict=True)}
+            by_cell = {
+                row["cell"]: fields.get(name) for row, fields in zip(rows, values, strict=True)
+            }
             column, key = runs["cell"].map(by_cell), name.replace(" ", ".")
             if key not in (*runs, *columns):
                 columns[key] = column
@@ -82,45 +84,7 @@ def _add_varied_settings(runs: pd.DataFrame, rows: Sequence[Row]) -> pd.DataFram
     return pd.concat([runs, pd.DataFrame(columns, index=runs.index)], axis=1)
 
 
-def _check_plot_roles(x: Any, y: Any, hue: Any, col: Any) -> tuple[str, ...]:
-    """Checks the types of these arguments of `plot`, and returns the metrics that `y` names."""
-    from testbed.api import call_arguments
-
-    for role, setting in {"x": x, "hue": hue, "col": col}.items():
-        if not isinstance(setting, str | None):
-            raise call_arguments.make_argument_error(role, setting, "give the name of one setting")
-    metrics = () if y is None else tuple(call_arguments.to_list(y))
-    if not all(isinstance(each, str) for each in metrics):
-        raise call_arguments.make_argument_error(
-            "y", y, "give the name of a metric, or a list of names"
-        )
-    return metrics
-
-
-def _check_plot_labels(labels: Any) -> tuple[tuple[str, str], ...]:
-    """Returns the argument `labels` of `plot` as pairs of an old and a new text."""
-    from testbed.api import call_arguments
-
-    labels = {} if labels is None else labels
-    if not (isinstance(labels, Mapping) and all(isinstance(x, str) for x in labels.values())):
-        raise call_arguments.make_argument_error(
-            "labels", labels, 'give a dict such as {"push": "Baseline"}'
-        )
-    return tuple((str(old), new) for old, new in labels.items())
-
-
-def _check_plot_conditions(where: Any) -> tuple[tuple[str, str], ...]:
-    """Returns the argument `where` of `plot` as pairs of a setting and one of its values."""
-    from testbed.api.call_arguments import make_argument_error, to_list
-    from testbed.evaluation.rows.row_settings import format_value
-
-    if not isinstance(where, Mapping) or not all(lists := [*map(to_list, where.values())]):
-        raise make_argument_error("where", where, 'give a dict such as {"nodes": [16, 64]}')
-    pairs = zip(where, lists, strict=True)
-    return tuple((str(name), format_value(value)) for name, values in pairs for value in values)
-
-
-class _Stored:
+class _StoredResult:
     """The base class of results that have a folder: their report and plots."""
 
     run_dir: Path
@@ -193,9 +157,8 @@ class _Stored:
         "log". To save the plot, give a path that ends in .png, .svg or .pdf as `output`, or in
         place of `name`. With `size`, the figure's attribute `caption` has the omitted footnote.
         """
-        from testbed.api import call_arguments
-        from testbed.reports import plots, single_plot
-        from testbed.reports.plots.view import is_file_name
+        from testbed.api import call_arguments, plot_arguments
+        from testbed.reports import single_plot
 
         with _reword_errors():
             others = call_arguments.to_list(beside)
@@ -203,38 +166,20 @@ class _Stored:
                 raise call_arguments.make_argument_error(
                     "beside", beside, "give a Result, or a list of them"
                 )
-            if isinstance(name, Path) or (isinstance(name, str) and is_file_name(name)):
-                if output is not None:
-                    raise call_arguments.make_argument_error(
-                        "name", name, "give only one output file"
-                    )
-                name, output = None, name
-            if not isinstance(name, str | None):
-                raise call_arguments.make_argument_error(
-                    "name", name, "give the name of a plot, and axes as ax="
-                )
-            metrics = _check_plot_roles(x, y, hue, col)
-            if size not in (None, "column", "page") or (size and ax is not None):
-                raise call_arguments.make_argument_error(
-                    "size", size, 'give "column" or "page", and no ax'
-                )
-            texts = {"title": title, "xlabel": xlabel, "ylabel": ylabel}
-            for argument, text in (texts | {"xscale": xscale, "yscale": yscale}).items():
-                if not isinstance(text, str | None):
-                    raise call_arguments.make_argument_error(argument, text, "give a string")
-            if output is not None and ax is not None:
-                remedy = "with ax, save your own figure with its savefig method"
-                raise call_arguments.make_argument_error("output", output, remedy)
-            view = plots.View(
-                *(x or "", metrics, hue or "", col or ""),
-                labels=_check_plot_labels(labels),
-                where=_check_plot_conditions(where or {}),
-                title=title or "",
-                xscale=xscale or "",
-                yscale=yscale or "",
-                xlabel=xlabel or "",
-                ylabel=ylabel or "",
-                _joins_costs=True,
+            name, output = plot_arguments.split_name_and_output(name, output)
+            plot_arguments.check_destination(ax, size, output)
+            view = plot_arguments.make_view(
+                x,
+                y,
+                hue,
+                col,
+                labels,
+                where,
+                title=title,
+                xlabel=xlabel,
+                ylabel=ylabel,
+                xscale=xscale,
+                yscale=yscale,
             )
             folders = [each.run_dir for each in (self, *others)]
             results = [each._tables() for each in (self, *others)]
@@ -259,7 +204,7 @@ class _Stored:
         return figures.render_png(self.plot()) if self.plots else None
 
 
-class _Judged(_Stored):
+class _ResultWithVerdicts(_StoredResult):
     """The base class of results with verdicts: an experiment's result and a validation's."""
 
     verdicts: Sequence[Verdict]
@@ -290,7 +235,7 @@ class _Judged(_Stored):
 
 
 @dataclass(frozen=True, repr=False)
-class Result(_Judged):
+class Result(_ResultWithVerdicts):
     """The result of an experiment: its run directory, its tables and its verdicts.
 
     In a notebook, it is displayed as a summary, a table and the main plot. The manual's page on run
@@ -437,7 +382,7 @@ class Result(_Judged):
         drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
         ranked = figures.sort_plot_names(drawn, self._tables(), self.verdicts) if drawn else []
         script, notes = manifest.get("script"), self.notes
-        details = details or bool(script and script.get("claims"))  # it has asked for verdicts
+        details = details or bool(script and script.get("claims"))  # the script asked for verdicts
         outcome = Outcome(
             run_dir=self.run_dir,
             experiment=manifest["experiment"]["name"],
@@ -464,8 +409,8 @@ class Result(_Judged):
             f"{_format_count(sum(row['runs'] for row in self.summary), 'run')}"
         )
         health = "" if self.tables.health["ok"] else ", not healthy"
-        answer = _shorten_headline(self.headline)
-        return f"<Result {self.run_dir}: {self.tables.evidence}, {size}{health}. {answer}>"
+        headline = _shorten_headline(self.headline)
+        return f"<Result {self.run_dir}: {self.tables.evidence}, {size}{health}. {headline}>"
 
     def _repr_html_(self) -> str:
         from testbed.reports.html import notebook
@@ -480,7 +425,7 @@ class Result(_Judged):
 
 
 @dataclass(frozen=True, repr=False)
-class Validation(_Judged):
+class Validation(_ResultWithVerdicts):
     """The verdicts on claims, and the experiments that they are based on."""
 
     run_dir: Path
@@ -501,7 +446,7 @@ class Validation(_Judged):
         from testbed.evaluation.stored import result_tables
 
         with _reword_errors():
-            return [*map(_read_experiment, result_tables.list_run_directories(self.run_dir))]
+            return [*map(read_experiment, result_tables.list_run_directories(self.run_dir))]
 
     def _tables(self) -> list[RunTables]:
         return [each.tables for each in self.experiments]
@@ -519,7 +464,7 @@ class Validation(_Judged):
 
 
 @dataclass(frozen=True, repr=False)
-class Sweep(_Stored):
+class Sweep(_StoredResult):
     """The trials of a sweep: one experiment with many combinations of settings."""
 
     run_dir: Path
@@ -575,8 +520,8 @@ class Sweep(_Stored):
         return replace(self, trials=trials, notes=_add_later_note(self.notes, trials[0].tables))
 
     def __repr__(self) -> str:
-        answer = _shorten_headline(self.headline)
-        return f"<Sweep {self.run_dir}: {_format_count(len(self.trials), 'trial')}. {answer}>"
+        headline = _shorten_headline(self.headline)
+        return f"<Sweep {self.run_dir}: {_format_count(len(self.trials), 'trial')}. {headline}>"
 
     def _repr_html_(self) -> str:
         from testbed.reports.html import notebook
@@ -661,31 +606,10 @@ def _format_count(number: int, noun: str) -> str:
     return f"{number:,} {noun}{'s' if number != 1 else ''}"
 
 
-def read_result(folder: Path, notes: Sequence[str] = ()) -> Result | Validation | Sweep:
-    """Returns the `Result`, `Validation` or `Sweep` that a folder holds. Without the `notes` of the
-    call that made it, it gets notes on its faults and clock. Raises `RunError` if the folder is
-    damaged."""
-    from testbed.evaluation.stored import result_tables, run_verdicts
-    from testbed.records import run_directory, schema_checks
-    from testbed.reports.terminal import clock_lines
-
-    if (folder / run_directory.SWEEP).is_file():
-        return _read_sweep(folder, notes)
-    if result_tables.list_run_directories(folder) == [folder]:
-        return _read_experiment(folder, notes)
-    health = schema_checks.read_document(folder / "health.json")
-    schema_checks.check_health(health, folder / "health.json")
-    notes = notes or clock_lines.get_validation_notes(run_directory.read_manifest(folder))
-    return Validation(
-        folder,
-        run_verdicts.read_built_in_verdicts(folder),
-        (*_list_health_problems([health]), *notes),
-    )
-
-
-def _read_experiment(
+def read_experiment(
     folder: Path, notes: Sequence[str] = (), tables: RunTables | None = None
 ) -> Result:
+    """Returns the result in a run directory. `tables` are its tables, if already loaded."""
     from testbed.evaluation.entry import evaluate
     from testbed.evaluation.stored import result_tables
     from testbed.reports.terminal import clock_lines
@@ -706,29 +630,3 @@ def _read_experiment(
         [*map(dict, evaluation.rows)],
         notes,
     )
-
-
-def _read_sweep(folder: Path, notes: Sequence[str]) -> Sweep:
-    from testbed.evaluation.stored import sweep_trials
-    from testbed.records import run_directory
-    from testbed.reports.terminal import clock_lines
-    from testbed.summary.conditions import congestion, fault_line
-
-    planned, finished = run_directory.read_trials(folder)
-    trials = [
-        _read_experiment(each.run_dir, tables=each.tables) for each in sweep_trials.load(folder)
-    ]
-    tables = [each.tables for each in trials]
-    notes = notes or [
-        *clock_lines.describe_runs(tables),
-        *fault_line.describe_runs(tables),
-        *congestion.describe_runs(tables),
-    ]
-    if len(trials) < planned:
-        notes = (f"unfinished: {len(trials)} of {planned} trials are complete", *notes)
-    unhealthy = _list_health_problems(each.tables.health for each in trials)
-    return Sweep(folder, [point for point, _ in finished], trials, (*unhealthy, *notes))
-
-
-def _list_health_problems(healths: Iterable[Mapping[str, Any]]) -> list[str]:
-    return [*dict.fromkeys(f"not healthy: {why}" for each in healths for why in each["reasons"])]

@@ -13,7 +13,8 @@ from PIL import Image, ImageDraw, ImageFont
 
 from testbed.records.schema_checks import RunError
 from testbed.reports.html import network_layout
-from testbed.reports.html.content import Content, Played
+from testbed.reports.html.content import Content
+from testbed.reports.html.replays import Replay
 
 WIDE, HIGH = 1280, 720
 FINE = 2
@@ -52,7 +53,7 @@ def render_gif(said: Content) -> bytes:
     return file.getvalue()
 
 
-def _draw_frame(headline: str, shown: Sequence[Played], last: float, now: float) -> Image.Image:
+def _draw_frame(headline: str, shown: Sequence[Replay], last: float, now: float) -> Image.Image:
     image = Image.new("RGB", (WIDE * FINE, HIGH * FINE), PAPER)
     draw = ImageDraw.Draw(image)
     draw.text((24 * FINE, 20 * FINE), headline, INK, _fit_font(headline, 24, WIDE - 48))
@@ -73,7 +74,7 @@ def _fit_font(text: str, size: float, room: float) -> ImageFont.FreeTypeFont:
 
 def _draw_epidemic(
     draw: ImageDraw.ImageDraw,
-    each: Played,
+    each: Replay,
     left: float,
     width: float,
     last: float,

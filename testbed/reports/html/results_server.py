@@ -24,7 +24,7 @@ from testbed.reports.html.list_entries import Entry
 lazy from testbed.evaluation.effects import differences
 lazy from testbed.evaluation.stored import compared_results, result_tables
 lazy from testbed.reports import html
-lazy from testbed.reports.html import content
+lazy from testbed.reports.html import run_content
 lazy from testbed.summary.answer import group_comparison
 
 LOOPBACK = "127.0.0.1"
@@ -104,7 +104,7 @@ class ResultsServer(ThreadingHTTPServer):
         """Computes and stores the headline of a run that an older version made."""
         try:
             with self.reading:
-                headline = content.load_content(run_dir)[0].headline
+                headline = run_content.load_content(run_dir)[0].headline
         except (TestbedError, OSError) as error:
             return f"This result cannot be read: {error}"
         with suppress(TestbedError):  # a folder that cannot be written can still be read

@@ -64,11 +64,11 @@ def write(
             file, table_files.format_stored(run_dir, file.suffix.lower(), metrics, loaded)
         )
     if file.suffix.lower() == ".gif":
-        from testbed.reports.html import content, gif
+        from testbed.reports.html import gif, run_content
 
         if metrics:
             raise UsageError(f"{file}: an animation cannot show metrics; omit them")
-        return _write_file(file, gif.render_gif(content.load_content(run_dir)[0]))
+        return _write_file(file, gif.render_gif(run_content.load_content(run_dir)[0]))
     _refuse_other_format(
         file, ".html for the page, .gif for an animation, or .csv, .md, .tex or .txt for the table"
     )
@@ -91,13 +91,19 @@ def text(
     from testbed.records.result_names import read_name
     from testbed.records.schema_checks import RunError
     from testbed.reports import plots, redraw
-    from testbed.reports.html import charts, claim_charts, content, network_layout, rendering
+    from testbed.reports.html import (
+        charts,
+        claim_charts,
+        network_layout,
+        rendering,
+        run_content,
+    )
     from testbed.reports.terminal import effects_table
     from testbed.summary.conditions import network_line
     from testbed.summary.verdicts import wording
     from testbed.verdicts import claim_standing
 
-    page, tables = content.load_content(run_dir, metrics, loaded)
+    page, tables = run_content.load_content(run_dir, metrics, loaded)
     if loaded:
         page.notes[:0] = stored_claims.describe_later_claims(loaded[0])
     with tempfile.TemporaryDirectory() as folder:

@@ -11,7 +11,7 @@ import pytest
 from testbed import experiment
 from testbed.cli import main
 from testbed.progress import Progress
-from testbed.reports.html import content
+from testbed.reports.html import run_content
 from testbed.runner import simulation
 from testbed.runner.remote import dispatch, machines
 from testbed.verdicts.upgrade import read_stored_verdicts
@@ -59,7 +59,7 @@ def test_details_and_json_include_the_notes_omitted_from_the_screen(tmp_path, mo
         "",
         "network: hierarchy, 8 hosts in 4 subnets; core r0; no loss or delay",
     ]
-    page, _ = content.load_content((tmp_path / "results/latency/latest").resolve())
+    page, _ = run_content.load_content((tmp_path / "results/latency/latest").resolve())
     assert any(note.startswith("Your protocol mine reaches every host") for note in page.notes)
     for text in (printed("--details"), printed("--json")):
         notes = "7 routers", "groups: 2", "your protocol mine reaches", "sources/: mine.py."

@@ -13,7 +13,7 @@ from testbed.evaluation.rows import cell_summary
 from testbed.evaluation.stored import result_tables
 from testbed.records import analysis_cache, computed, run_directory
 from testbed.reports import redraw
-from testbed.reports.html import content
+from testbed.reports.html import run_content
 from testbed.runner.stored import later_claims
 from testbed.verdicts import rules
 
@@ -82,7 +82,7 @@ def test_plots_are_redrawn_alike_without_sampling_the_reference(tmp_path, monkey
 def test_the_page_uses_the_stored_results(run_dir, monkeypatch) -> None:
     monkeypatch.delattr(cell_summary, "_compute_rows")
     monkeypatch.delattr(metrics.registry, "_compute_metrics")
-    page, _ = content.load_content(run_dir)
+    page, _ = run_content.load_content(run_dir)
     assert len(page.experiments) == 1
 
 

@@ -9,7 +9,7 @@ import pytest
 from testbed import claims
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.claims.registry import standing, standings
-from testbed.reports.html import content
+from testbed.reports.html import claim_entries
 from testbed.summary.verdicts import standing_lines, wording
 from testbed.verdicts.claim_standing import choose_worst_status, exit_statuses
 from testbed.verdicts.verdict import (
@@ -303,5 +303,7 @@ def test_a_claim_that_is_open_under_one_condition_says_where_it_holds() -> None:
     ],
 )
 def test_the_report_of_a_script_advises_no_option(more, remedy: str) -> None:
-    (claim,) = content._make_claim_entries(open_claim(1.05, {"rounds": 20}, **more), of_script=True)
+    (claim,) = claim_entries.make_claim_entries(
+        open_claim(1.05, {"rounds": 20}, **more), of_script=True
+    )
     assert remedy in claim.facts[-1] and "--set" not in " ".join(claim.facts)

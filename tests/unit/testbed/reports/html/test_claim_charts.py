@@ -10,7 +10,7 @@ from matplotlib.image import imsave
 
 from testbed.analysis.stats.estimates import Estimate
 from testbed.reports import html
-from testbed.reports.html import claim_charts, content
+from testbed.reports.html import claim_charts, claim_entries
 from testbed.reports.plots.style import theme
 from testbed.reports.plots.view import INK
 from testbed.verdicts.curves import make_curve
@@ -31,7 +31,7 @@ def through(*means, **labels):
 
 
 def test_a_simulated_number_is_marked_and_follows_that_from_hosts():
-    (claim,) = content._make_claim_entries(
+    (claim,) = claim_entries.make_claim_entries(
         [verdict(part="infect and die", measured=0.086, **MODEL), verdict()]
     )
     hosts, model = claim.facts
@@ -40,10 +40,10 @@ def test_a_simulated_number_is_marked_and_follows_that_from_hosts():
 
 
 def test_parts_without_a_verdict_are_counted_with_the_runs_that_they_need():
-    (claim,) = content._make_claim_entries(
+    (claim,) = claim_entries.make_claim_entries(
         [verdict("C16", "storm", **MODEL)], ["nak_storm", "slow_link"]
     )
-    assert claim.unjudged_note == (
+    assert claim.untested_note == (
         "8 of its 9 parts were not tested. Only a longer validation runs the experiment nak_storm."
     )
 

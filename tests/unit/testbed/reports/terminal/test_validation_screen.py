@@ -11,7 +11,7 @@ import pytest
 
 from testbed import claims
 from testbed.analysis.stats.estimates import Interval
-from testbed.reports.html import content
+from testbed.reports.html import claim_entries
 from testbed.reports.terminal import table_layout
 from testbed.reports.terminal.console import Terminal
 from testbed.reports.terminal.outcome import Outcome
@@ -195,14 +195,14 @@ def test_each_decision_rule_has_the_expected_wording(predicted, margin, rule) ->
 
 
 def test_the_page_gives_the_rounds_before_the_exponent() -> None:
-    (claim,) = content._make_claim_entries([verdict("C1", "form", measured=0.284)])
+    (claim,) = claim_entries.make_claim_entries([verdict("C1", "form", measured=0.284)])
     facts = " ".join(claim.facts)
     assert "2.2, 4.5 and 5.9 for 8, 64 and 256 hosts" in facts and "N^" not in facts
 
 
 def test_the_page_gives_a_law_and_its_means_once() -> None:
     law = verdict("C12", "load: form", shown="the core load is constant")
-    (claim,) = content._make_claim_entries([law, verdict("C12", "load: constant")])
+    (claim,) = claim_entries.make_claim_entries([law, verdict("C12", "load: constant")])
     facts = " ".join(claim.facts)
     assert facts.count("load is constant") == facts.count("for 8, 64 and 256 hosts") == 1
 
@@ -212,21 +212,21 @@ def test_the_page_quotes_the_cell_that_broke_a_bound() -> None:
         verdict(BOUND, "rounds at most 5", verdict=word, measured=share, conditions={"nodes": n})
         for word, share, n in ((INCONCLUSIVE, 1.0, 8), (REFUTED, 0.25, 64))
     ]
-    (claim,) = content._make_claim_entries(rows)
+    (claim,) = claim_entries.make_claim_entries(rows)
     facts = " ".join(claim.facts)
-    assert claim.standing == "is refuted" and "64" in facts and "0.25" in facts
+    assert claim.verdict == "is refuted" and "64" in facts and "0.25" in facts
 
 
 def test_the_page_names_the_parts_that_were_not_judged() -> None:
-    (claim,) = content._make_claim_entries(
+    (claim,) = claim_entries.make_claim_entries(
         [verdict("C12", "time: form"), verdict("C12", "time: constant")]
     )
-    assert claim.unjudged == ["load: form", "load: constant", "load: while spreading"]
+    assert claim.untested == ["load: form", "load: constant", "load: while spreading"]
 
 
 def test_a_refuted_part_does_not_get_the_sentence_of_one_that_holds() -> None:
     row = verdict("C12", "load: constant", verdict=REFUTED, reasons=["not within 3.8..4.2"])
-    (claim,) = content._make_claim_entries([row])
+    (claim,) = claim_entries.make_claim_entries([row])
     facts = " ".join(claim.facts)
     assert "regardless of the group size" not in facts and "Not within 3.8..4.2." in facts
 

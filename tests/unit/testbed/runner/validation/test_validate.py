@@ -20,7 +20,7 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
-from testbed.reports.html import content
+from testbed.reports.html import run_content
 from testbed.reports.terminal.outcome import Outcome
 from testbed.runner.simulation import simulate
 from testbed.runner.validation import plans
@@ -141,7 +141,7 @@ def test_the_page_of_a_validation_reuses_its_analysis(tmp_path: Path, monkeypatc
     options = {"variant": "quick", "settings": ["nodes=8,16"], "seed": 1, "hosts": False}
     outcome = validate(["C1"], folder=tmp_path, progress=Progress(), **options)
     monkeypatch.delattr(cell_summary, "_compute_rows")
-    page, _ = content.load_content(outcome.run_dir)
+    page, _ = run_content.load_content(outcome.run_dir)
     assert page.experiments
 
 
