@@ -1,4 +1,4 @@
-"""A table with a pair of names in each row: links between routers, or times between regions.
+"""Reads a table with a pair of names in each row: links between routers, or times between regions.
 
     source,target,delay_ms,loss_ratio           from,to,rtt_ms
     a,b,10,0.3                                  north,south,100
@@ -52,15 +52,7 @@ def read_pair_list(
     time = column_headings.find_time_column([*others.values()])
     pairs = _group_rows_by_pair(headings, ends, body, notes)
     rows = [cells for *_, own in pairs.edges.data("rows") for _, cells in own]
-    columns = find_columns(
-        each
-        for each in others
-        if _get_field(each) != "delay_ms"
-        if not all(is_attenuation(each, cells[headings.index(each)]) for cells in rows)
-    )
-    for heading in columns:
-        if headings.count(heading) > 1:
-            raise GraphError(f"has two columns named {heading}; remove one")
+    columns = _find_columns_except_delay(headings, others, rows)
     has_regions = False
     if time is not None:
         kind = _classify_times(time, title, columns, pairs, notes)
@@ -75,6 +67,40 @@ def read_pair_list(
         )
     if not columns:
         _check_has_header(headings, ends, pairs, rows)
+    _check_ignored_columns(headings, others, columns, rows, notes)
+    for _, _, pair in pairs.edges(data=True):
+        pair["links"] = []
+        for line, cells in pair["rows"]:
+            with prefix_errors(f"line {line}"):
+                pair["links"].append(parse_link(dict(zip(headings, cells, strict=False)), columns))
+    return _join_regions(pairs, notes) if has_regions else _join_routers(pairs, notes)
+
+
+def _find_columns_except_delay(
+    headings: list[str], others: Iterable[str], rows: list[list[str]]
+) -> dict[str, Column]:
+    """Returns the columns of link attributes among the headings `others`, except for the delay."""
+    columns = find_columns(
+        each
+        for each in others
+        if _get_field(each) != "delay_ms"
+        if not all(is_attenuation(each, cells[headings.index(each)]) for cells in rows)
+    )
+    for heading in columns:
+        if headings.count(heading) > 1:
+            raise GraphError(f"has two columns named {heading}; remove one")
+    return columns
+
+
+def _check_ignored_columns(
+    headings: list[str],
+    others: Mapping[str, str],
+    columns: Mapping[str, Column],
+    rows: list[list[str]],
+    notes: list[str],
+) -> None:
+    """Adds a note on the headings in `others` that are not among the recognized `columns`, or
+    rejects one that seems to hold an impairment."""
     values = [pair for cells in rows for pair in zip(headings, cells, strict=False)]
     filled = {heading for heading, cell in values if not column_headings.is_empty(cell)}
     given = {column.field for heading, column in columns.items() if heading in filled}
@@ -82,12 +108,6 @@ def read_pair_list(
     check_unread((pair for pair in values if pair[0] in skipped), given)
     if unread := [name for heading, name in others.items() if heading not in columns]:
         notes.append(f"these columns are ignored: {', '.join(unread[:20])}")
-    for _, _, pair in pairs.edges(data=True):
-        pair["links"] = []
-        for line, cells in pair["rows"]:
-            with prefix_errors(f"line {line}"):
-                pair["links"].append(parse_link(dict(zip(headings, cells, strict=False)), columns))
-    return _join_regions(pairs, notes) if has_regions else _join_routers(pairs, notes)
 
 
 def _check_has_header(
