@@ -1,4 +1,4 @@
-"""The same networks in stock Mininet, with its own classes.
+"""Provides the testbed's topologies to stock Mininet, using Mininet's own classes.
 
     sudo mn --custom topologies/mn.py --topo two_subnets,hosts=8 --switch lxbr \
         --controller none --test pingall

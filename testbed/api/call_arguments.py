@@ -1,5 +1,5 @@
-"""Turns the arguments of the Python functions into those of `testbed.runner.tasks`, and words the
-errors for Python.
+"""Converts the arguments of the Python functions for `testbed.runner.tasks`, and rewords errors so
+that they name Python arguments.
 
 Settings become strings `key=value`, and objects become files: the form in which a validation stores
 its request, and in which a sweep reads ranges.

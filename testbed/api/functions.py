@@ -1,5 +1,5 @@
-"""The functions of the library. Each converts its arguments and calls `testbed.runner.tasks`, as
-the command does."""
+"""Defines the public Python functions, such as `run`, `simulate` and `load`. Each converts its
+arguments and calls `testbed.runner.tasks`, as the command does."""
 
 from __future__ import annotations
 

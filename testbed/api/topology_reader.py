@@ -1,4 +1,5 @@
-"""The hook by which the catalog of topologies reads users' files, with code that it may not import.
+"""Registers the readers of users' topology files with `topologies.catalog`, which may not import
+the testbed.
 
 Importing `testbed` sets it. It loads that code at its first call.
 """

@@ -1,4 +1,4 @@
-"""The command `testbed`.
+"""Implements the `testbed` command line.
 
 `app` is the group of all commands, and `commands/` has a file for each. `options` has the options
 that they share, and `exits` their exit codes and error messages. Tables and sentences that a

@@ -1,4 +1,4 @@
-"""The group of all commands, and the function that runs one of them.
+"""Defines the top-level command group, and the function that runs a command.
 
 Exit codes: 0 done (`validate`: all claims supported), 1 something failed, 2 a wrong argument, 3 a
 claim refuted (`check`: a promise broken), 4 a claim inconclusive and none refuted, 130 interrupted.

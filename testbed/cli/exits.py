@@ -1,4 +1,4 @@
-"""How a command ends: its output, its exit code, and errors as one line."""
+"""Ends a command: finishes its output, prints any error as one line, and chooses the exit code."""
 
 import json
 import os

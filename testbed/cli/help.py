@@ -1,4 +1,5 @@
-"""Help whose lines break only at spaces. Click also breaks `--no-plots` at its hyphens."""
+"""Formats help text so that lines break only at spaces. Click also breaks `--no-plots` at its
+hyphens."""
 
 from collections.abc import Iterable
 from typing import Any

@@ -1,4 +1,4 @@
-"""Starts the command again as root, where AppArmor denies namespaces to a plain user."""
+"""Restarts the command as root if AppArmor denies namespaces to unprivileged users."""
 
 import os
 import shutil

@@ -1,4 +1,5 @@
-"""The setting `dead_ratio`, which is short for the fault of the experiment `half_the_nodes_die`."""
+"""Converts the setting `dead_ratio` into a fault that kills this fraction of the hosts at the
+start."""
 
 import warnings
 from collections.abc import Iterator, Mapping, Sequence

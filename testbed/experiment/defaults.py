@@ -1,4 +1,4 @@
-"""Changes our defaults where they would contradict a value of the user.
+"""Adjusts default values that would conflict with the user's settings.
 
 A default is a value of a shipped experiment, or one that the user's own file leaves out.
 """

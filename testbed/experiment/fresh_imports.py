@@ -1,4 +1,4 @@
-"""Rejects a protocol whose modules differ here from a new import of their files.
+"""Rejects a protocol if its modules in this process differ from a fresh import of their files.
 
 A script may have set their variables, which other processes do not see, or edited their data
 files. To find out, a child process imports the modules again. It cannot change files.

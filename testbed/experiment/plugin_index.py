@@ -1,5 +1,4 @@
-"""The lists of `testbed list`: the plug-ins of each kind, read from their files without running
-them.
+"""Lists the plug-ins of each kind for `testbed list`, by reading their files without running them.
 
 Only protocols and topologies are loaded, to show the domains and defaults of their options.
 """

@@ -1,4 +1,5 @@
-"""Fits the settings of a run to a program: refuses impossible ones, and names unused ones."""
+"""Adapts the settings of a run to an external program, rejects impossible ones, and warns about
+unused ones."""
 
 import warnings
 from collections.abc import Iterator, Mapping, Sequence

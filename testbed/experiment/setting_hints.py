@@ -1,4 +1,5 @@
-"""Leads from a guessed setting to the real one, or to the pages that list the settings."""
+"""Suggests the correct setting for a mistaken name, or the pages of the manual that list the
+settings."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""Warns of settings that have no effect, or another effect than a user expects.
+"""Warns about settings that have no effect, or an unexpected one.
 
 The loader calls these checks once it has made the cells. None of them refuses an experiment.
 """

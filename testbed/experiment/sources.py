@@ -1,4 +1,5 @@
-"""The user's files that an experiment reads, for the folder `sources` of its run directory.
+"""Collects the user's files that an experiment reads, so that they can be copied into its run
+directory.
 
 With these copies, the run directory is enough to repeat its result. They are taken when the
 experiment is loaded, so a later edit does not reach them. Only the files that a protocol opens

@@ -1,4 +1,5 @@
-"""The values that the grid has for the levels of a topology, and for fields of impairments."""
+"""Expands the lists of values that a user gives for a topology's levels and for single fields of
+impairments."""
 
 import itertools
 import math

@@ -1,4 +1,4 @@
-"""The rule for a name that both a user's file and the testbed have.
+"""Decides what a name means if it is both an option in a user's file and a setting of the testbed.
 
 A short name refers to the option of the user's protocol, or else to the parameter of the user's
 topology, whatever the order of the arguments. So a new setting takes no name from a user's file.

@@ -1,4 +1,5 @@
-"""Finds the packages `agents` and `topologies` of this project, though others have the same names.
+"""Finds this project's packages `agents` and `topologies`, even if other installed packages have
+the same names.
 
 In a clone these packages are beside `testbed`. A wheel has them in `testbed/clone/`, where no other
 package overwrites them. Once `testbed` is imported, these names mean this project's packages.

@@ -1,4 +1,4 @@
-"""The names, places and hosts that a file gives to its nodes.
+"""Reads the names, locations and host counts of the nodes in a network file.
 
 Values may be numbers or texts. Units are those of Shadow's network graphs: "10 ms", "76200 Kibit".
 """

@@ -1,4 +1,4 @@
-"""The meaning of the headings of a table: ends, times, units and directions."""
+"""Interprets the column headings of a table: link endpoints, times, units and directions."""
 
 from __future__ import annotations
 

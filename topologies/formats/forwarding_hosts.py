@@ -1,4 +1,4 @@
-"""Tells a host on which forwarding is merely switched on from a router."""
+"""Distinguishes a router from a host that merely has IP forwarding enabled."""
 
 from __future__ import annotations
 

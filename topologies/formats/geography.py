@@ -1,4 +1,4 @@
-"""Delays from coordinates: light in a fibre along the great circle.
+"""Computes link delays from coordinates, at the speed of light in fibre along the great circle.
 
 London to New York are 5,570 km, or 27.9 ms. Real cables are longer, so this is a lower bound.
 """

@@ -1,4 +1,5 @@
-"""The largest networks in files. The checks raise GraphError, and come before any slow parser."""
+"""Rejects network files that are too large. The checks raise GraphError, and come before any slow
+parser."""
 
 from __future__ import annotations
 

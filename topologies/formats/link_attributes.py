@@ -1,4 +1,4 @@
-"""The delay, loss, rate and length of a link, from the columns or attributes of any format.
+"""Reads the delay, loss, rate and length of a link from the columns or attributes of any format.
 
 A quantity needs a unit, in its heading or its value. A bare delay means seconds to Shadow,
 microseconds to Mininet and milliseconds to most people, and a bare loss may be a ratio or a

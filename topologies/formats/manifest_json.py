@@ -1,4 +1,4 @@
-"""A Graph as a JSON text and back, for the manifest of a run whose topology came from a file.
+"""Converts a Graph to and from JSON, for the manifest of a run whose topology came from a file.
 
 Fields with their default are left out. A program that reads the manifest needs neither the file nor
 Mininet.

@@ -1,4 +1,4 @@
-"""Node-link JSON, as networkx, TopoHub and D3 write it.
+"""Reads node-link JSON, as networkx, TopoHub and D3 write it.
 
 networkx's reader would add a node for a misspelt end, and let repeated edges replace each other.
 """

@@ -1,4 +1,5 @@
-"""Places on a plane. They have no unit, so they serve the map and never give a delay."""
+"""Handles node positions that are given as x and y coordinates on a plane. They have no unit, so
+they serve the map and never give a delay."""
 
 from __future__ import annotations
 

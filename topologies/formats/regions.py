@@ -1,4 +1,4 @@
-"""Regions, whose delays and losses are known from host to host, as routers and links.
+"""Converts regions with known end-to-end delays and losses into routers and links.
 
 Each region is a router with a link to every other one. The hosts' links carry the delay within the
 region, and the link between two regions the rest. So a link's load is the traffic between its two

@@ -1,4 +1,4 @@
-"""A table of round trips between regions, as a matrix or as a list of pairs.
+"""Reads a table of round-trip times between regions, given as a matrix or as a list of pairs.
 
     rtt_ms,north,south,weight           from,to,rtt_ms
     north,2,100,3                       north,south,100

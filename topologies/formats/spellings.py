@@ -1,4 +1,4 @@
-"""Reads addresses as the programs do to which Mininet hands them.
+"""Parses addresses in the same way as the programs to which Mininet passes them.
 
 Source: trials with `ifconfig`, `arp` and `route` of net-tools 2.10, and `ip` of iproute2 6.1.
 Departures: a prefix length is never octal, and /32 is not taken for /0.

@@ -1,4 +1,5 @@
-"""A network of Mininet as plain data, and the part of it that carries packets between hosts.
+"""Represents a Mininet network as plain data, and finds the part that carries packets between
+hosts.
 
 Mininet allows more than a Graph: parallel links, hosts with several links, loops of switches.
 If the script's routes use such a part, `extract_usable_network` adds a switch that makes it fit.

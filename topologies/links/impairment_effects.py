@@ -1,4 +1,5 @@
-"""Asks what an impairment does, so that no caller keeps a list of its fields.
+"""Looks up the effects of an impairment, such as loss or delay, so that callers need not know its
+fields.
 
 Each field of `Impairment` declares its effects. A fast path names the fields that it supports
 instead, with `make_support_test`; a new field then takes the general path.

@@ -1,4 +1,4 @@
-"""The declaration of one field of `Impairment`: its domain, its effects and its words."""
+"""Declares one field of `Impairment`: its allowed values, its effects and its label."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The kinds of links by which results say where packets are lost."""
+"""Names the kinds of link that results use to report where packets are lost."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rule for a link whose impairments are set in several places.
+"""Decides which impairments apply to a link if several settings affect it.
 
 Each place is a layer: the settings for all links, the topology or its file, a class of hosts or a
 level, `links`, weather. For each field the last layer wins, and the override is recorded for the

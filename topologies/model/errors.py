@@ -1,4 +1,4 @@
-"""The error of a network that cannot be built."""
+"""Defines the error that is raised if a network cannot be built."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Fields of radio nodes: who is near enough to hear whom.
+"""Decides which wireless nodes are in radio range of each other.
 
 All nodes share the air, which is modelled as one subnet. A broadcast crosses the subnet once, and
 only the neighbours of its sender receive it.

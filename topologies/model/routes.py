@@ -1,4 +1,4 @@
-"""The static routes of the kernel.
+"""Computes the static routes that are installed in the kernel.
 
 Routes along the spanning tree reach every address, with one route for a whole subtree if its
 addresses allow that. In a network with cycles, a subnet or a single host has a route of its own

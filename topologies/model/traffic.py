@@ -1,4 +1,4 @@
-"""Where the traffic of a network flows, if every subnet sends one packet to every other.
+"""Computes where a network's traffic flows if every subnet sends one packet to every other.
 
 It counts subnets and not hosts, so it is the same for all sizes of an experiment. Where paths are
 equally short, a router's packets arrive over each of them in equal shares.

@@ -1,4 +1,5 @@
-"""The parts of a network, and the look-ups in its spanning tree, its links and its routes.
+"""Defines `Tree`, which holds the elements of a network, and looks up its spanning tree, links and
+routes.
 
 `topologies.graph.Graph` adds the checks and the routes, which both read a `Tree`.
 """

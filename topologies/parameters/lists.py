@@ -1,4 +1,5 @@
-"""Lists as values of parameters. They are kept as tuples, because caches hash them."""
+"""Handles topology parameters whose value is a list. They are kept as tuples, because caches hash
+them."""
 
 from __future__ import annotations
 

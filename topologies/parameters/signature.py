@@ -1,5 +1,5 @@
-"""The parameters of a topology's `build`. They are read from its signature, and checked at each
-call.
+"""Derives a topology's parameters from the signature of its `build` function, and checks their
+values. They are read from its signature, and checked at each call.
 
 The command line, experiment files and `mn` all describe and check parameters from the annotations:
 `subnets: Annotated[int, Domain(low=1, help="around the core")] = 2`.

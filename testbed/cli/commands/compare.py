@@ -1,4 +1,4 @@
-"""`testbed compare`: what differs between two runs, or within one."""
+"""`testbed compare`: compares two results, or two protocols or settings within one result."""
 
 import math
 from dataclasses import asdict

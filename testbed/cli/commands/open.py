@@ -1,4 +1,4 @@
-"""`testbed open`: all results in the browser."""
+"""`testbed open`: lists the stored results in a web browser."""
 
 import os
 import signal

@@ -1,4 +1,4 @@
-"""`testbed remote`: experiments on other machines, over ssh."""
+"""`testbed remote`: runs experiments on other machines over ssh."""
 
 import os
 import sys

@@ -1,4 +1,4 @@
-"""`testbed plot` and `testbed report`: plots and a page of a stored result."""
+"""`testbed plot` and `testbed report`: write the plots or the report of a stored result."""
 
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""`testbed run`: an experiment on emulated hosts."""
+"""`testbed run`: runs an experiment on an emulated network."""
 
 from pathlib import Path
 from typing import Any

@@ -1,4 +1,4 @@
-"""`testbed setup`: the Debian packages that are missing."""
+"""`testbed setup`: installs the missing Debian packages."""
 
 import subprocess
 

@@ -1,4 +1,4 @@
-"""`testbed simulate`: an experiment in the simulator."""
+"""`testbed simulate`: runs an experiment in the simulator."""
 
 import os
 import sys

@@ -1,4 +1,4 @@
-"""`testbed site`: the lecture as a web page."""
+"""`testbed site`: builds the lecture as an interactive web page."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""`testbed sweep`: an experiment at many points of its parameters."""
+"""`testbed sweep`: runs an experiment with many combinations of settings."""
 
 from pathlib import Path
 from typing import Any

@@ -1,4 +1,4 @@
-"""`testbed validate`: judges claims. Its exit status sums up the verdicts."""
+"""`testbed validate`: tests the built-in claims. Its exit status sums up the verdicts."""
 
 import dataclasses
 import shlex

@@ -1,4 +1,5 @@
-"""One claim of `[expect]`. The analysis needs it without `expectations`, which reads files."""
+"""Defines `Bound`, which represents one of the user's claims from `[expect]` or `--expect`. It is
+separate from `expectations`, so that the analysis can use it without the code that reads files."""
 
 import math
 from collections.abc import Mapping

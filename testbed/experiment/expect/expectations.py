@@ -1,4 +1,5 @@
-"""Bounds that the author of an experiment expects its runs to keep.
+"""Reads the table `[expect]`, in which an experiment states the limits that its results should
+meet.
 
     [expect]
     seconds_to_all = { most = 10 }                       # in at least 95% of the runs

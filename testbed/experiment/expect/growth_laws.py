@@ -1,4 +1,5 @@
-"""The laws of growth that a user can claim: their spellings, and the sizes that a verdict needs."""
+"""Parses the growth rates ("laws") that a user can claim, such as O(log N), and says which network
+sizes are needed to test them."""
 
 import math
 import re

@@ -1,4 +1,5 @@
-"""What a metric is: its kind, its range and its better direction.
+"""Defines the properties of a metric: its kind, its range, and whether lower or higher values are
+better.
 
 `@metric` may declare each of them. This is the only place that derives them from a unit.
 """

@@ -1,4 +1,5 @@
-"""Suggests a claim for a text that is none, such as "mine is at most 20% slower than push".
+"""Suggests a valid claim for text that cannot be parsed, such as "mine is at most 20% slower than
+push".
 
 A sentence is never judged, because it leaves the metric or the limit to a guess.
 """

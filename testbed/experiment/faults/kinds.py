@@ -1,4 +1,4 @@
-"""What a fault is, and one record for each kind of fault.
+"""Defines `Fault`, and declares each kind of fault with its fields and steps.
 
 A kind says which fields its `[[faults]]` table has and which steps it is made of. A step is what
 the drivers know how to do: `testbed.emulator.hosts.fault_injector` on hosts,

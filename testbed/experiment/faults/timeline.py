@@ -1,4 +1,5 @@
-"""The steps of all faults, and which nodes are correct at any time.
+"""Lists the steps of all faults in time order, and tracks which nodes are correct (not failed) at
+any time.
 
 A timeline belongs to one run, or to runs that start together. It consists of simple steps: a slow
 node is stopped and continued many times, churn kills and restarts nodes. A `Playback` returns the

@@ -1,4 +1,5 @@
-"""Links whose impairments change over time, according to a CSV or TOML file.
+"""Reads link profiles ("weather"): CSV or TOML files that change the impairments of links over
+time.
 
     time_s,link,delay_ms,loss_ratio          [[at]]
     0,core,20,0.01                           time_s = 0

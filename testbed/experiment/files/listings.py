@@ -1,4 +1,4 @@
-"""Fingerprints of the folders that a user's code has listed.
+"""Fingerprints the folders that a user's code has listed, so that later changes can be detected.
 
 Only opened files are copied, so code that lists the copy of a folder may find fewer files than the
 stored runs did. A fingerprint shows that, and gives away no name of a file.

@@ -1,4 +1,5 @@
-"""Topologies from data: GraphML, GML, JSON, a CSV of links or round trips, or a networkx graph.
+"""Loads topologies from GraphML, GML, JSON, a CSV file of links or round-trip times, or a networkx
+graph.
 
 They have the parameters of all topologies. Each assumption about the data is a `Notice`, and is
 stored with the network.

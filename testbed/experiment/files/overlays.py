@@ -1,4 +1,5 @@
-"""Edge lists as they are published: with any names of nodes, with weights, a header or comments.
+"""Reads an overlay from an edge list, which may have arbitrary node names, weights, a header or
+comments.
 
 Agents get the plain form of `agents.edge_list`. Each assumption is a `Notice`.
 """

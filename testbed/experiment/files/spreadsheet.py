@@ -1,4 +1,5 @@
-"""Reads CSV files as spreadsheets and statistics programs save them, and writes texts for them.
+"""Reads CSV files as spreadsheets and statistics programs save them, and formats text for
+spreadsheet cells.
 
 Commas, semicolons, tabs or bars separate the values; most lines show which. In some languages,
 spreadsheets write 20,5 for 20.5. Empty rows and columns, spaces around a value, and capitals and

@@ -1,5 +1,5 @@
-"""The user's own modules that a protocol imports. They are part of its code: they count for the
-hash in the manifest, and are read again after an edit. Installed libraries are left out."""
+"""Finds the user's own modules that a protocol imports. They are part of its code: they count for
+the hash in the manifest, and are read again after an edit. Installed libraries are left out."""
 
 import ast
 import hashlib

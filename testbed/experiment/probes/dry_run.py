@@ -1,4 +1,5 @@
-"""Tries a protocol before an experiment, to find out whether it sends for ever.
+"""Runs a protocol without a network before an experiment, to find out whether it ever stops
+sending.
 
 A flood and a random walk both only react to messages, but only the flood ends. So a few multicasts
 are tried in a small group without loss or a real clock. That happens in a child process: the

@@ -1,5 +1,5 @@
-"""What the protocol of a cell declares: whether it stops by itself, and how long its nodes keep a
-multicast. A subclass inherits no declaration that its own code may have made untrue."""
+"""Looks up the properties of a cell's protocol: whether it stops by itself, and how long its nodes
+keep a multicast. A subclass inherits no declaration that its own code may have made untrue."""
 
 from collections.abc import Iterable
 from dataclasses import replace

@@ -1,4 +1,5 @@
-"""A protocol's recurring timers, and the length of a run that gives each its true share of a load.
+"""Describes a protocol's recurring timers, and computes how long a run must be to measure their
+average load.
 
 `timer_search.py` finds the timers before the runs. The manifest keeps them for the analysis.
 """

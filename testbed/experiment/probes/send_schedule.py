@@ -1,4 +1,5 @@
-"""Compares a protocol's sends in dry runs, to find their periods and the timers that change none.
+"""Compares a protocol's sends in dry runs, to find their periods and the timers that do not affect
+them.
 
 Both tests remove chance: each round and timer begins with a known state of the random source. So a
 node without a schedule sends the same in every round, and any difference has a cause.

@@ -1,4 +1,5 @@
-"""How soon the load of a saturated run is steady. Both the runners and the analysis need this."""
+"""Estimates how many rounds a saturated run needs to reach a steady load. Both the runners and the
+analysis need this."""
 
 from collections.abc import Mapping
 from math import ceil, inf

@@ -1,4 +1,4 @@
-"""Names of the notes about a program on a host."""
+"""Defines the names of the trace events ("notes") that are recorded for an external program."""
 
 MEMORY = "memory_mb"
 PROCESSOR = "processor"

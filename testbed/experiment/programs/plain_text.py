@@ -1,4 +1,4 @@
-"""A program's output without the codes that are meant for a terminal (ECMA-48)."""
+"""Removes terminal escape sequences (ECMA-48) from a program's output."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""Chooses the files that travel with a user's program, to a run directory or to another machine.
+"""Chooses the files that are copied with a user's program to a run directory or to another machine.
 
 A description may lie in a home folder, so its folder is not sent as a whole. The files and folders
 that it names with `{here}` are sent. So is each file beside them whose name stands in a file that

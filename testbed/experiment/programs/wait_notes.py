@@ -1,4 +1,5 @@
-"""Names of the notes on events that only an answer to `ask` has told."""
+"""Defines the names of the trace events ("notes") for events that were detected only by polling a
+program with `ask`."""
 
 from agents.parts.membership_notes import FAILED, JOINED, LEFT
 

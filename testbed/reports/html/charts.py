@@ -1,4 +1,4 @@
-"""Small charts of a page as numbers: a template draws them as inline SVG."""
+"""Computes the coordinates of a page's small charts, which a template draws as inline SVG."""
 
 from __future__ import annotations
 

@@ -1,4 +1,5 @@
-"""One epidemic as a page can play it: when each host had the multicast, and what crossed the links.
+"""Defines `Epidemic`, the data for replaying one multicast: when each host received it, and which
+packets crossed each link.
 
 `epidemics` makes it from the tables of a run, and `testbed.teaching.site` from a run in a browser,
 where there is no pandas.

@@ -1,4 +1,4 @@
-"""Epidemics that a reader can play on a page: each is one recorded multicast, drawn over its
+"""Builds the replays ("epidemics") of a page, each of which shows one recorded multicast on its
 network.
 
 For each protocol and set of conditions, the page shows the largest size that can be drawn, with the

@@ -1,4 +1,4 @@
-"""Epidemics as an animated GIF, which slides and web pages play by themselves.
+"""Exports replays of multicasts as an animated GIF for slides and web pages.
 
 It shows the first two epidemics of a run beside each other on one clock: the network as on the
 page, and below it how many hosts have the multicast.

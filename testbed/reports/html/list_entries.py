@@ -1,4 +1,5 @@
-"""The rows in the list of `testbed open`. They are read from manifests, without any table."""
+"""Prepares the rows in the list of results that `testbed open` shows. They are read from manifests,
+without any table."""
 
 import shlex
 from contextlib import suppress

@@ -1,4 +1,5 @@
-"""The places of all parts in a drawing of a network: the core on top, the hosts in blocks below.
+"""Positions the routers and hosts in a drawing of a network, with the core on top and the hosts in
+blocks below.
 
 A subnet is a block of dots, one for each host in the order of their numbers. Its router stands
 above it, and the routers of each level in one row. The layout depends on the graph alone.

@@ -1,5 +1,4 @@
-"""Makes pages that need no other file and no network: a template with its styles, script and
-pictures.
+"""Renders a template as a self-contained page, with its styles, script and images embedded.
 
 All text is escaped, whatever its source. The page's own security policy forbids it to load
 anything, and to run any script except its own.

@@ -1,4 +1,4 @@
-"""`testbed open`: the results folder as a page, served on loopback to those who know its token.
+"""Serves the results folder for `testbed open`, on the loopback interface and protected by a token.
 
 The page lists all runs with their headlines. A click on a run opens its report, and two ticked runs
 can be compared. The page asks the server now and then how far the runs have got that go on.

@@ -1,4 +1,4 @@
-"""The places of routers and their names on a map, for the plot and for the report's player.
+"""Positions routers and their names on a map, for the map plot and for the replays in a report.
 
 Routers stand at their coordinates, in the layers of a fabric or tree, or else so that distances
 resemble hops (stress majorization [Gansner, Koren, North 2004]). The same graph gets the same map.

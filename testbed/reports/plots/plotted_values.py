@@ -1,4 +1,4 @@
-"""The numbers of a figure, for the CSV file beside it."""
+"""Collects the numbers that a figure shows, for the CSV file that is saved with it."""
 
 from collections.abc import Iterable, Iterator
 from typing import Any

@@ -1,5 +1,5 @@
-"""Means of the reference's epidemics. A run stores them, so that its plots can be drawn again
-without drawing the epidemics again."""
+"""Computes mean spreading times with the reference simulation, for comparison in plots. A run
+stores these means, so that redrawing its plots does not repeat the simulation."""
 
 from collections.abc import Mapping
 from typing import Any

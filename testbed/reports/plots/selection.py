@@ -1,4 +1,4 @@
-"""Chooses the runs of a special plot by their `Conditions`."""
+"""Selects the runs that a named plot shows, by their `Conditions`."""
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 

@@ -1,4 +1,5 @@
-"""What a user may choose of a plot. This module loads no matplotlib."""
+"""Defines `View`, which holds the user's choices for a plot, such as its axes and labels. This
+module loads no matplotlib."""
 
 import re
 import zlib

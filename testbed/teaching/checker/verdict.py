@@ -1,4 +1,4 @@
-"""The one verdict on a protocol that `testbed check`, `testbed grade` and the web page all give."""
+"""Decides whether a protocol passes, for `testbed check`, `testbed grade` and the web page."""
 
 from collections.abc import Callable
 from pathlib import Path

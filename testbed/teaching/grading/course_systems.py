@@ -1,4 +1,5 @@
-"""Course systems: how their exports name students, and which table of grades they import.
+"""Describes the supported learning management systems: how their exports name students, and which
+table of grades they import.
 
 Sources: `content_zipper.rb` and `gradebook_importer.rb` of Canvas, `downloader.php` and
 `importgradeslib.php` of Moodle, and `gh classroom clone`. Blackboard's table follows its manual.

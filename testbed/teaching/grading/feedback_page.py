@@ -1,4 +1,4 @@
-"""The page of feedback for one student.
+"""Writes the feedback page for one student.
 
 It has the findings, the smallest run that shows the first of them, the spread of a multicast, and
 the log.

@@ -93,16 +93,16 @@ class Export(NamedTuple):
             if self.system is None and len(tied) > 1:  # a folder of several students, perhaps
                 yield from ((each, []) for each in code)
                 continue
-            # An earlier upload of the same file is no rival, but a later unreadable one is.
-            rivals = [
+            # An earlier upload of the same file is not a candidate, but a later unreadable one is.
+            others = [
                 each
                 for each in code
                 if rank(each)[:3] == rank(best)[:3]
                 and (each.label.order == best.label.order or each.title != best.title)
             ]
             later = [each for each in files if each.label.order > best.label.order]
-            rivals += [each for each in later if each.upload.problem]
-            yield best, [each for each in rivals if each.upload.data != best.upload.data]
+            others += [each for each in later if each.upload.problem]
+            yield best, [each for each in others if each.upload.data != best.upload.data]
 
 
 def read_export(source: Path) -> Export:

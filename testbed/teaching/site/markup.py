@@ -1,4 +1,4 @@
-"""Sentences with `code` between backticks, and with formulas between dollar signs, as HTML.
+"""Converts text with `code` in backticks and formulas in dollar signs to HTML.
 
 A formula is an expression of Python, such as $y == n / (1 + x)$. So a test can compute what readers
 see. It becomes MathML, which browsers draw and screen readers read out.

@@ -1,4 +1,4 @@
-"""One simulated multicast with all that a page shows of it, and without numpy.
+"""Simulates one multicast for the lecture's page, without numpy.
 
 The run is the one that `testbed simulate latency` makes of the same protocol, settings and seed.
 """

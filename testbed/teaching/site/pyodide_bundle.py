@@ -1,4 +1,5 @@
-"""The files of Python in the browser: Pyodide, and the part of the project that runs there."""
+"""Bundles the files that run Python in the browser: Pyodide, and the modules of this project that
+the page needs."""
 
 import base64
 import gzip

@@ -1,4 +1,5 @@
-"""Answers a press on Run: runs the multicasts of a chapter, and fills the page below its form.
+"""Handles the Run button: simulates the multicasts of a chapter, and renders the results below its
+form.
 
 This code runs in the browser, too. So nothing that it imports needs numpy, pandas, scipy or click.
 """

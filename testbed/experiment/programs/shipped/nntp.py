@@ -1,4 +1,5 @@
-"""A small news server of Usenet: takes articles from its peers, feeds them on, and serves readers.
+"""A small Usenet news server, which accepts articles from its peers, forwards them, and serves
+readers.
 
     python3 nntp.py [--blind]       on a host of the testbed, which says where it is (TESTBED_*)
 

@@ -1,4 +1,5 @@
-"""The general plot with the lines that a named plot declares, against the number of hosts.
+"""Draws the general plot against the number of hosts, with the lines that a named plot such as
+`core_load` declares.
 
 Simulated means would cover the emulated ones of the same series. So they are drawn only beyond the
 emulated sizes, and the others are only in the CSV file.

@@ -1,4 +1,4 @@
-"""The verdicts on the user's claims in each cell, as the screen has them.
+"""Collects the verdicts on the user's claims for each cell, in the same words as the terminal.
 
 They are judged on all cells of a result, because a plot may show only some of these.
 """

@@ -37,7 +37,7 @@ _PANEL_NAMES = {WORDS["none"]: "tree without repair", WORDS["ack"]: "self-repair
 """The displayed names of some `WORDS`, which are values in the CSV file."""
 
 
-ARM = ["way", "variant", "evidence"]
+GROUP_BY = ["way", "variant", "evidence"]
 TITLE_COLUMNS = 36
 """Characters above a panel."""
 
@@ -59,7 +59,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     panels = axes if isinstance(axes, list) else [axes]
     shown = []
     for panel, (_, row) in zip(panels, of_size.iterrows(), strict=True):
-        alike = (runs[[*ARM, "nodes"]] == row[[*ARM, "nodes"]]).all(axis=1)
+        alike = (runs[[*GROUP_BY, "nodes"]] == row[[*GROUP_BY, "nodes"]]).all(axis=1)
         run = runs[alike].iloc[0]
         shown.append(run)
         name = row_settings.format_label(_PANEL_NAMES.get(row["way"], row["way"]), row["variant"])
@@ -117,33 +117,33 @@ def _make_subtitle(row: pd.Series[Any]) -> str:
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """Returns a row for each arm and size: the measured and predicted survivors that were cut off,
-    for how long, and the share delivered.
-
-    `cut off` are survivors that delivered nothing sent after the kill until the tree began to mend
-    itself, in gossip: at all. `until_s` is missing where it never did, or had no need to.
-    """
+    """Returns a row for each group and size: the measured and predicted survivors that were cut
+    off, for how long, and the share delivered. `cut off` are survivors that delivered nothing sent
+    after the kill until the tree began to mend itself, in gossip: at all. `until_s` is missing
+    where it never did, or had no need to."""
     return pd.DataFrame(
         [
             {
-                **dict(zip([*ARM, "nodes"], arm, strict=True)),
-                "runs": len(arm_runs),
-                "survivors": arm_runs["survivors"].mean() - 1,
-                "cut off": arm_runs["cut"].mean(),
-                "predicted": arm_runs["below"].mean(),
-                "until_s": arm_runs["until_s"].replace(float("inf"), float("nan")).mean(),
-                "longest_silence_s": arm_runs["longest_silence"].mean(),
-                "delivery_ratio": arm_runs["delivery_ratio"].mean(),
-                "data_per_message": arm_runs["data_per_message"].mean(),
+                **dict(zip([*GROUP_BY, "nodes"], group_key, strict=True)),
+                "runs": len(group_runs),
+                "survivors": group_runs["survivors"].mean() - 1,
+                "cut off": group_runs["cut"].mean(),
+                "predicted": group_runs["below"].mean(),
+                "until_s": group_runs["until_s"].replace(float("inf"), float("nan")).mean(),
+                "longest_silence_s": group_runs["longest_silence"].mean(),
+                "delivery_ratio": group_runs["delivery_ratio"].mean(),
+                "data_per_message": group_runs["data_per_message"].mean(),
             }
-            for arm, arm_runs in _select_runs(tables).groupby([*ARM, "nodes"], sort=False)
+            for group_key, group_runs in _select_runs(tables).groupby(
+                [*GROUP_BY, "nodes"], sort=False
+            )
         ]
     )
 
 
 def _select_runs(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns the healthy single-source streams of all directories in which a host other than the
-    source is killed, with the columns in `ARM`.
+    source is killed, with the columns in `GROUP_BY`.
 
     Runs of trees have the survivors that were cut off. Without runs of trees the result is empty.
     """

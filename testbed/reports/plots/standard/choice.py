@@ -1,7 +1,7 @@
 """The latency of each protocol or variant against its load and its costs.
 
-The cells are rivals under the same conditions: at the largest size and the middle loss. A cell is
-grey if it is beaten in every panel. The others are the choice.
+It compares rivals: cells that differ only in the protocol and its options. They are taken at the
+largest size and the median loss rate. A cell is grey if a rival outperforms it in every panel.
 """
 
 from collections.abc import Mapping, Sequence

@@ -32,7 +32,7 @@ NEEDS = "it needs streams of buffered_push at several loads, such as buffer_poli
 CLAIMS: tuple[str, ...] = ()
 PROTOCOL = "buffered_push"
 LINE = ["policy", "variant", "evidence"]
-ARM = [*LINE, "load", "packet_limit"]
+GROUP_BY = [*LINE, "load", "packet_limit"]
 LOAD = ("policy", "packet_limit", "interval_s", "round_s", "sources")
 """The options that distinguish lines, and those that change along a line."""
 STATED = ("packet_limit", "priority_levels", "buffer_limit", "eviction")
@@ -100,15 +100,18 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns a row for each policy, variant, evidence, load and packet limit, with the means of
     the healthy runs and their intervals."""
     rows = []
-    for arm, arm_runs in _collect_runs(tables).groupby(ARM, sort=True):
-        row: dict[str, Any] = {**dict(zip(ARM, arm, strict=True)), "runs": len(arm_runs)}
+    for group_key, group_runs in _collect_runs(tables).groupby(GROUP_BY, sort=True):
+        row: dict[str, Any] = {
+            **dict(zip(GROUP_BY, group_key, strict=True)),
+            "runs": len(group_runs),
+        }
         for column in (*COLUMNS, "priority_inversions", "duplicates_per_message"):
-            values = arm_runs[column].dropna()
+            values = group_runs[column].dropna()
             mean = mean_intervals.estimate_mean(values if len(values) else [np.nan])
             for key, number in mean_intervals.make_interval_columns(column, mean).items():
                 row[key] = float(np.clip(number, *traits(column).range))
-        rows.append(row | {"cost_until": arm_runs["cost_until"].max()})
-    return pd.DataFrame(rows, columns=None if rows else ARM)
+        rows.append(row | {"cost_until": group_runs["cost_until"].max()})
+    return pd.DataFrame(rows, columns=None if rows else GROUP_BY)
 
 
 def _collect_runs(tables: Sequence[RunTables]) -> pd.DataFrame:
@@ -124,13 +127,13 @@ def _read_runs(tables: RunTables) -> pd.DataFrame:
     that `table` needs."""
     streamed = streams.select_streams(tables)
     if not (streamed["protocol"] == PROTOCOL).any():
-        return pd.DataFrame(columns=[*ARM, "cell"])
+        return pd.DataFrame(columns=[*GROUP_BY, "cell"])
     runs = selection.add_conditions(metrics.per_run(tables), tables)
     runs = runs[(runs["protocol"] == PROTOCOL) & ~runs["voided"].astype(bool)]
     runs = runs[(runs["kind"] == "stream") & (runs["faults"] == "") & (runs["interval_s"] > 0)]
     runs = selection.add_cost_until(runs, tables).set_index("run", drop=False)
     if runs.empty:
-        return pd.DataFrame(columns=[*ARM, "cell"])
+        return pd.DataFrame(columns=[*GROUP_BY, "cell"])
     options = pd.DataFrame([cell.options for cell in runs["conditions"]], index=runs.index)
     rate = _count_senders(runs) / runs["interval_s"].astype(float)
     packets_s = options["packet_limit"] * options["fan_out"] / runs["round_s"]

@@ -24,7 +24,7 @@ TITLE = "wrong states and traffic after one bit has flipped"
 NEEDS = "it needs runs of state_gossip in which a bit flips, such as the experiment flipped_bit"
 CLAIMS = ("state_gossip",)
 WORDS = {"off": "no checksum", "crc32": "CRC-32", "sha256": "SHA-256"}
-LOOKS = {(kind, ""): theme.nth_style(place) for place, kind in enumerate(WORDS)}
+STYLES = {(kind, ""): theme.nth_style(place) for place, kind in enumerate(WORDS)}
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -51,7 +51,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         for panel, own, top in ((wrong[place], 0, 1.0), (sent[place], 1, most)):
             panel.set_ylim(-0.04 * top, 1.04 * top)
             named_lines.draw(
-                *(panel, [pair[own] for pair in pairs], LOOKS),
+                *(panel, [pair[own] for pair in pairs], STYLES),
                 called=lambda kind, _: WORDS[kind],
                 markers=False,
                 names=False,

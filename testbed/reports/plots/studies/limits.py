@@ -219,9 +219,9 @@ def _draw_chart(
     return figure
 
 
-def _draw_means(axes: Axes, means: _Means, runs: Runs, look: int, **more: Any) -> Any:
+def _draw_means(axes: Axes, means: _Means, runs: Runs, style_index: int, **more: Any) -> Any:
     finite = {x: mean for x, mean in means.items() if math.isfinite(mean.value)}
-    style = theme.nth_style(look)
+    style = theme.nth_style(style_index)
     fill = theme.choose_marker_fill(runs.arms[0].conditions["evidence"], style)
     bars = mean_intervals.draw_intervals(
         axes, [*finite], finite.values(), style, ls="none", mfc=fill, **more

@@ -31,7 +31,7 @@ NEEDS = (
 CLAIMS = ("pbcast",)
 LEVEL = 0.95
 SHOWN = 3
-ARM = ("evidence", "variant", "nodes", "buffer_rounds", "loss_ratio", "send_loss_ratio")
+GROUP_BY = ("evidence", "variant", "nodes", "buffer_rounds", "loss_ratio", "send_loss_ratio")
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -71,7 +71,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     many nodes, and how many were expected to."""
     rows = [
         {
-            **{name: cell[name] for name in ARM},
+            **{name: cell[name] for name in GROUP_BY},
             "delivered": number,
             "multicasts": int(cell["counts"][number]),
             "predicted": cell["runs"] * cell["exact"][number],

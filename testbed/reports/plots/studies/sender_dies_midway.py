@@ -28,7 +28,7 @@ CLAIMS: tuple[str, ...] = ()
 FATES = {"all survivors": BLUE, "some of them": ORANGE, "nobody": "#bdbdbd"}
 
 
-ARM = [*variant_names.VARIANT, "nodes", "evidence"]
+GROUP_BY = [*variant_names.VARIANT, "nodes", "evidence"]
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -79,24 +79,26 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """Returns a row for each arm, with the shares of the multicasts that reached all, some or none
-    of the survivors. `last` is the mean share of the survivors that have the last multicast before
-    the kill."""
+    """Returns a row for each group, with the fractions of the multicasts that reached all, some or
+    none of the survivors. `last` is the mean share of the survivors that have the last multicast
+    before the kill."""
     frames = [
         _tabulate_multicasts(*each) for each in zip(tables, _select_runs(tables), strict=True)
     ]
     sent = pd.concat([frame.assign(place=place) for place, frame in enumerate(frames)])
-    names = list(dict.fromkeys(sent[ARM[:-1]].itertuples(index=False, name=None)))
+    names = list(dict.fromkeys(sent[GROUP_BY[:-1]].itertuples(index=False, name=None)))
     rows = []
-    for arm, arm_runs in sorted(sent.groupby(ARM), key=lambda each: names.index(each[0][:-1])):
-        whole = float((arm_runs["reached"] >= arm_runs["hosts"]).mean())
-        nobody = float((arm_runs["reached"] == 0).mean())
-        last = arm_runs.sort_values("sequence").groupby(["place", "run"]).tail(1)
+    for group_key, group_runs in sorted(
+        sent.groupby(GROUP_BY), key=lambda each: names.index(each[0][:-1])
+    ):
+        whole = float((group_runs["reached"] >= group_runs["hosts"]).mean())
+        nobody = float((group_runs["reached"] == 0).mean())
+        last = group_runs.sort_values("sequence").groupby(["place", "run"]).tail(1)
         rows.append(
             {
-                **dict(zip(ARM, arm, strict=True)),
-                "runs": len(arm_runs[["place", "run"]].drop_duplicates()),
-                "multicasts": len(arm_runs),
+                **dict(zip(GROUP_BY, group_key, strict=True)),
+                "runs": len(group_runs[["place", "run"]].drop_duplicates()),
+                "multicasts": len(group_runs),
                 "all survivors": whole,
                 "some of them": 1 - whole - nobody,
                 "nobody": nobody,
@@ -107,17 +109,17 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
 
 
 def _tabulate_multicasts(tables: RunTables, runs: pd.DataFrame) -> pd.DataFrame:
-    """Returns a row for each multicast of these runs, with its arm, the number of hosts that should
-    get it, and the number that did."""
+    """Returns a row for each multicast of these runs, with its group, the number of hosts that
+    should get it, and the number that did."""
     sent = streams.count_due_receivers(tables).set_index(streams.NAME)
     reached = streams.tabulate_first_deliveries(tables).groupby(streams.NAME).size()
     sent["reached"] = reached.reindex(sent.index, fill_value=0)
-    return sent.reset_index().merge(runs[["run", *ARM]], on="run")
+    return sent.reset_index().merge(runs[["run", *GROUP_BY]], on="run")
 
 
 def _select_runs(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
     """Returns, for each directory, the healthy streams in which the source is killed, with the
-    columns in `ARM`."""
+    columns in `GROUP_BY`."""
     frames = []
     for one in tables:
         runs = selection.add_conditions(streams.select_streams(one), one)

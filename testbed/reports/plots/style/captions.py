@@ -1,4 +1,5 @@
-"""The conditions in the footnote of a special plot, its legend, and the claims in its title."""
+"""Writes the texts of a named plot: the conditions in its footnote, its legend, and the claims in
+its title."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any

@@ -1,4 +1,4 @@
-"""Lines that are named where they end, so that a figure can be read without a legend.
+"""Labels each line at its end, so that a figure can be read without a legend.
 
 At most six lines are in colour. The others are grey, in the background, and named below the figure.
 A line from hosts and its simulated twin share one name.

@@ -1,4 +1,4 @@
-"""Marks on an axis of time when a partition heals."""
+"""Marks the moment at which a partition heals on a time axis."""
 
 from collections.abc import Collection, Sequence
 from typing import Any

@@ -1,5 +1,5 @@
-"""Fits text around the axes: folds it by its real width, and puts a legend above the panels, where
-it covers no data."""
+"""Fits text around the axes: wraps it by its measured width, and puts the legend above the panels,
+where it covers no data."""
 
 import textwrap
 from collections.abc import Sequence

@@ -1,5 +1,5 @@
-"""The texts that go with a user's choice of axes: `--xlabel`, `--ylabel` and a logarithmic axis
-that cannot show every value."""
+"""Writes the notes on a user's choice of axes: a replaced label, or a logarithmic axis that cannot
+show every value."""
 
 import warnings
 
