@@ -71,7 +71,7 @@ def ours(kind: str, agents: int, round_s: float, fan_out: int, seconds: float) -
         **cost,
         "datagrams_sent": sum(agent.sent for agent in terms),
         "datagrams_received": sum(agent.received for agent in terms),
-        "complaints": report.complaints,
+        "complaints": report.errors,
     }
 
 

@@ -28,6 +28,7 @@ from testbed.errors import TestbedError
 from testbed.experiment.faults import KINDS
 from testbed.experiment.faults.timeline import State, Timeline
 from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.programs import catalog
 from testbed.live import interrupts
 from testbed.live.changes import Change, ChangeListener
@@ -116,7 +117,7 @@ class Run:
     """The number of late runs that were discarded before this one."""
     last_send_ns: int = 0
     """When a host last sent, or tried to send, a datagram of this run."""
-    link_lateness: str = ""
+    link_lateness: VoidReason | None = None
     """How far the shapers fell behind during the run. Empty if they kept up."""
     losses_at_start: Mapping[Direction, float] = field(default_factory=dict)
     """The loss ratio of each lossy link direction when the multicast started."""
@@ -469,7 +470,8 @@ class Monitor:
         while not (self._closed.wait(POLL_S) or self.failure):
             try:
                 with self.lock:
-                    self.failure = next(iter(self.session.deaths()), "")
+                    deaths = self.session.deaths()
+                    self.failure = deaths[0].text if deaths else ""
                     self.changes += self._listener.read_reported_changes()
                     self._close_complete_runs()
                     if time.monotonic_ns() >= self._next_sample_ns:

@@ -71,8 +71,7 @@ def _tabulate_runs(runs: Sequence[Measurement]) -> tuple[pd.DataFrame, pd.DataFr
             "round_s": each.order.round_s,
             "start_ns": each.start_ns,
             "stop_ns": each.stop_ns,
-            "reasons": "; ".join(each.reasons),
-            "causes": void_reasons.join_causes(map(void_reasons.get_cause, each.reasons)),
+            **void_reasons.make_columns(each.reasons),
         }
         for each in runs
     )

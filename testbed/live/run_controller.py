@@ -16,6 +16,7 @@ from agents.options import suggest_names
 from agents.seeds import derive_seed
 from testbed.errors import TestbedError, UsageError
 from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.live import notices, pace
 from testbed.live.changes import Change, ChangeListener
 from testbed.live.layout import HostNames
@@ -165,12 +166,13 @@ class RunController:
         lateness = health.describe_if_late("links were", late_s, self.order.round_s)
         overload = "; ".join(text for shaper in shapers for text in shaper.list_errors())
         self._network.has_reported_overload |= bool(overload)
-        lateness = lateness or overload
+        if overload and not lateness:
+            lateness = VoidReason(overload)
         for run in self.monitor.running:
             if run.closed is None or run.closed.time_ns > self._links_checked_ns:
                 run.link_lateness = run.link_lateness or lateness
         self._links_checked_ns = time.monotonic_ns()
-        return lateness
+        return lateness.text if lateness else ""
 
     def warn_of_unexplained_loss(self, since_ns: int, until_ns: int = 0) -> None:
         """Warns if the packet balance has failed in an interval, which ends now by default."""

@@ -163,7 +163,8 @@ class Spread:
         """A description of how far the machine fell behind, or an empty string if it kept up."""
         rumor = self._rumor
         first, last = rumor.run.samples[0], rumor.take_last_sample()
-        return rumor.monitor.describe_lateness(first, last) or rumor.run.link_lateness
+        of_links = rumor.run.link_lateness.text if rumor.run.link_lateness else ""
+        return rumor.monitor.describe_lateness(first, last) or of_links
 
     def arrivals(self) -> pd.DataFrame:
         """Returns a row for each live host, sorted by name: `host`, `subnet`, and when it received

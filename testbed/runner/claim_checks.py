@@ -142,8 +142,8 @@ def _count_fewest_runs(cells: Sequence[Conditions]) -> float:
 
 def _describe_missing_metric(bound: Bound, cells: Sequence[Conditions]) -> Iterator[str]:
     """Yields a notice for each cell that cannot have the metric of a claim."""
-    for reason, change in filter(None, (find_missing_metric(bound, cell) for cell in cells)):
-        remedies = []
+    for flaw in filter(None, (find_missing_metric(bound, cell) for cell in cells)):
+        change, remedies = flaw.remedy, []
         if change and change.experiment:
             remedies.append(f"use the experiment {change.experiment}")
         elif change and change.claim:
@@ -151,7 +151,7 @@ def _describe_missing_metric(bound: Bound, cells: Sequence[Conditions]) -> Itera
         if change and change.settings:
             remedies.append(f"add {format_settings(change.settings)}")
         remedy = f"; {' and '.join(remedies)}" if remedies else ""
-        yield f"{_name_bound(bound)} will stay open: {reason}{remedy}"
+        yield f"{_name_bound(bound)} will stay open: {flaw.reason}{remedy}"
 
 
 def _describe_endless_baseline(

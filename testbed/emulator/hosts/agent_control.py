@@ -83,7 +83,7 @@ class AgentControl:
         self.death_counts: dict[int, int] = {}
         """How often each node's agent has died."""
         self._killed_by_fault: set[int] = set()
-        self._failed_to_start: dict[int, str] = {}
+        self._failed_to_start: dict[int, VoidReason] = {}
         """Nodes whose program has ended before it was ready, with the reason."""
         self._exited_nodes: set[int] = set()
         self._is_shutting_down = False
@@ -101,10 +101,10 @@ class AgentControl:
         self.activity: dict[int, Activity] = {}
         self._new_settled_nodes: list[tuple[int, int]] = []
         """Pairs of a run and a node that has delivered, or declared lost, all its multicasts."""
-        self._death_reasons: list[str] = []
-        self._run_errors: list[tuple[int, str]] = []
+        self._death_reasons: list[VoidReason] = []
+        self._run_errors: list[tuple[int, VoidReason]] = []
         """Pairs of a run and the error that an agent reported in it."""
-        self._errors_of_ended_runs: dict[int, str] = {}
+        self._errors_of_ended_runs: dict[int, VoidReason] = {}
 
     def start_agents(self) -> None:
         """Starts all agents, and waits until they are ready."""
@@ -163,7 +163,7 @@ class AgentControl:
         settled, self._new_settled_nodes = self._new_settled_nodes, []
         return settled
 
-    def deaths(self) -> list[str]:
+    def deaths(self) -> list[VoidReason]:
         """Returns the reasons of crashes, and of errors in current runs, since the last call."""
         self.listen(0)
         deaths, self._death_reasons = self._death_reasons, []
@@ -177,7 +177,7 @@ class AgentControl:
             check_trace_space(self._trace)
         return deaths
 
-    def void_runs(self) -> dict[int, str]:
+    def void_runs(self) -> dict[int, VoidReason]:
         """Returns the runs that are void because an agent failed or died, each with the reason."""
         return dict(self._run_errors) | self._errors_of_ended_runs | self._hang_detector.void_runs
 
@@ -246,13 +246,14 @@ class AgentControl:
             check_trace_space(self._trace)
             if action == "start" and self._death_reasons:
                 if self._program is not None:
-                    raise SessionError(self._death_reasons[0])
+                    raise SessionError(self._death_reasons[0].text)
                 message = last_log_line(self._trace)
-                raise SessionError(f"{self._death_reasons[0]} before it was ready; {message}")
+                raise SessionError(f"{self._death_reasons[0].text} before it was ready; {message}")
             if action == "start again" and (
                 failed_nodes := missing_nodes & self._failed_to_start.keys()
             ):
-                raise SessionError(f"after a restart, {self._failed_to_start[min(failed_nodes)]}")
+                reason = self._failed_to_start[min(failed_nodes)]
+                raise SessionError(f"after a restart, {reason.text}")
             if time.monotonic() > deadline:
                 raise self._make_timeout_error(missing_nodes, action, timeout_s)
 
@@ -338,12 +339,12 @@ class AgentControl:
             return
         status = death.status
         description = f"exit status {status}" if status >= 0 else signal.Signals(-status).name
-        description = self._hang_detector.ended.get(process, f"died ({description})")
+        ending = self._hang_detector.ended.get(process, VoidReason(f"died ({description})"))
         and_others = f" and {len(crashed_nodes) - 1} others" if len(crashed_nodes) > 1 else ""
-        message = f"the agent of {self._host_names[crashed_nodes[0]]}{and_others} {description}"
+        message = f"the agent of {self._host_names[crashed_nodes[0]]}{and_others} {ending.text}"
         if self._program is not None and death.has_process_ended:  # the driver itself died: a bug
             message += f"; {last_log_line(self._trace)}"
-        cause = void_reasons.FAILED if death.description else void_reasons.get_cause(description)
+        cause = void_reasons.FAILED if death.description else ending.cause
         self._death_reasons.append(VoidReason(death.description or message, cause))
         if death.has_process_ended:
             self._unplanned_loss.excused += self._hang_detector.note_death(

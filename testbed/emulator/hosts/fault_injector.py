@@ -29,6 +29,7 @@ from testbed.experiment.faults.timeline import (
     find_link_by_key,
 )
 from testbed.experiment.faults.weather import Weather, key_by_router_port
+from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.records.fidelity import health
 from testbed.records.fidelity.expected_lateness import Window
 from topologies.graph import Graph
@@ -57,8 +58,8 @@ class FaultInjector:
         """The nodes whose link was down at some time."""
         self.restarted: set[int] = set()
         """The nodes that were started again since the caller last cleared this."""
-        self.lateness_error = ""
-        """The error message for the first step that was too late; empty if there was none."""
+        self.lateness_error: VoidReason | None = None
+        """The reason to void the runs if a step was too late."""
         self.start_ns = 0
         """The start of the runs, or of the first one; 0 until it is known."""
         self._session = session

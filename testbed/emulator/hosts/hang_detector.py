@@ -52,9 +52,9 @@ class HangDetector:
     def __init__(self, overflows: Callable[[int], int]) -> None:
         """`overflows(process)` returns how many datagrams the full sockets of a process have
         dropped so far."""
-        self.void_runs: dict[int, str] = {}
+        self.void_runs: dict[int, VoidReason] = {}
         """Runs that an agent did not finish, each with the reason."""
-        self.ended: dict[int, str] = {}
+        self.ended: dict[int, VoidReason] = {}
         """The hung processes that must be killed, each with a description of the symptom."""
         self._count_overflows = overflows
         self._unconfirmed: dict[int, set[int]] = {}
@@ -85,9 +85,9 @@ class HangDetector:
         """Returns whether a live process has not confirmed the end of a run yet."""
         return run in self._unconfirmed.get(process, ())
 
-    def note_death(self, process: int, reason: str = "") -> int:
+    def note_death(self, process: int, reason: VoidReason | None = None) -> int:
         """Notes that a process is dead. The runs whose end it has not confirmed become void, with
-        this `reason`. An empty `reason` means a planned kill, which voids no run.
+        this `reason`. None means a planned kill, which voids no run.
 
         Returns the number of datagrams that its full sockets dropped while it was stopped.
         """
@@ -115,8 +115,8 @@ class HangDetector:
                 hung.append(process)
         return hung
 
-    def _diagnose_hang(self, process: int, pid: int, now_s: float) -> str:
-        """Returns a phrase that says how a process hangs, or "" if it may still respond."""
+    def _diagnose_hang(self, process: int, pid: int, now_s: float) -> VoidReason | None:
+        """Returns a phrase that says how a process hangs, or None if it may still respond."""
         state, stat = _read_process_state(pid)
         if state not in STATES:
             self._stopped.pop(process, None)
@@ -124,7 +124,9 @@ class HangDetector:
                 self._unconfirmed.get(process)
                 and now_s - self._last_report_s[process] > MAX_SILENCE_S
             )
-            return f"did not respond for {MAX_SILENCE_S:.0f} s (state {state})" if is_silent else ""
+            if is_silent:
+                return VoidReason(f"did not respond for {MAX_SILENCE_S:.0f} s (state {state})")
+            return None
         earlier = self._stopped.get(process)
         if earlier is None:
             self._stopped[process] = StoppedProcess(now_s, stat, self._count_overflows(process))
@@ -132,7 +134,7 @@ class HangDetector:
             self._stopped[process] = StoppedProcess(now_s, stat, earlier.overflows)
         elif now_s - earlier.since_s > MAX_STOPPED_S:
             return STATES[state]
-        return ""
+        return None
 
 
 def _read_process_state(pid: int) -> tuple[str, str]:

@@ -88,7 +88,7 @@ def run() -> None:
         while len(reached) < GRAPH.nodes and time.monotonic() < deadline:
             reached |= {node for _, node in session.infections(0.1)}
         session.stop([1])
-        errors = session.finish().complaints
+        errors = session.finish().errors
     if len(reached) < GRAPH.nodes:
         raise TestbedError(f"a multicast from h1 did not reach h2 within {TIMEOUT_S:.0f} s")
     if errors:

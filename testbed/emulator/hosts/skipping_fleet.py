@@ -28,7 +28,7 @@ class SkippingFleet(SharedProcesses):
         """Whether the latest skip has reached its goal."""
         self.last_message_ns = 0
         """When a node last sent or received a message."""
-        self.failure = ""
+        self.failure: VoidReason | None = None
         """The error that stopped the clock, or "". The caller clears it."""
 
     def lead_s(self, nodes: int, runs: int) -> float:

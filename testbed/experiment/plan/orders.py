@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from agents.streams import due_ns
+from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.settings import RunSettings
 
 
@@ -69,10 +70,10 @@ class Order:
 class SessionReport:
     """What a session reports when its network is shut down."""
 
-    complaints: list[str]
+    errors: list[str]
     """The errors that make all runs of the session void."""
     facts: dict[str, Any]
     """The session's entries for the manifest."""
-    spoilt: Mapping[int, str] = field(default_factory=dict)
+    void_runs: Mapping[int, VoidReason] = field(default_factory=dict)
     """The runs that an agent did not finish although no fault stopped it: the reason, by run
     number."""

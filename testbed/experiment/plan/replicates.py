@@ -47,7 +47,7 @@ class Replicate:
     """Nodes that have delivered each multicast of a stream or declared it lost."""
     faulty: frozenset[int] = frozenset()
     """Nodes that are dead, stopped or cut off from the source when the run ends."""
-    reasons: list[str] = field(default_factory=list)
+    reasons: list[void_reasons.VoidReason] = field(default_factory=list)
     """The reasons why the run is void; empty for a valid run."""
     pending: str = ""
     """The protocol's remaining work when the run ended, in the words of `Simulation.pending`.
@@ -90,8 +90,7 @@ class Replicate:
             "survivors": cell.nodes - len(self.faulty),
             "faulty": sorted(self.faulty),
             "pending": self.pending,
-            "reasons": "; ".join(self.reasons),
-            "causes": void_reasons.join_causes(map(void_reasons.get_cause, self.reasons)),
+            **void_reasons.make_columns(self.reasons),
             **({"program_start": self.program_start} if self.program_start else {}),
         }
 

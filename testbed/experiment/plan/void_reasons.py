@@ -1,6 +1,7 @@
-"""Reasons why a run is voided: a text for people, and a cause that code can act on."""
+"""Defines the reasons why a run is void (excluded from the analysis), and their remedies."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 
 LATE, FAILED, STOPPED, OTHER = "late", "failed", "stopped", "other"
 CUT_SHORT, UNDESCRIBED, SHARED = "cut_short", "undescribed", "shared"
@@ -30,19 +31,22 @@ PROGRAMS = {
 """The remedies if the nodes were programs. Nobody can change the length of their rounds."""
 
 
-class VoidReason(str):
-    """A reason with its cause, which is `OTHER` unless given."""
+@dataclass(frozen=True, slots=True)
+class VoidReason:
+    """A reason why a run is void."""
 
-    cause: str
-
-    def __new__(cls, text: str, cause: str = OTHER) -> VoidReason:
-        made = super().__new__(cls, text)
-        made.cause = cause
-        return made
+    text: str
+    """The explanation for the user. Code must use `cause` instead."""
+    cause: str = OTHER
+    """`OTHER`, or a key of `REMEDIES`."""
 
 
-def get_cause(reason: str) -> str:
-    return reason.cause if isinstance(reason, VoidReason) else OTHER
+def make_columns(reasons: Sequence[VoidReason]) -> dict[str, str]:
+    """Returns a run's values of the columns `reasons` and `causes` in the table `runs`."""
+    return {
+        "reasons": "; ".join(reason.text for reason in reasons),
+        "causes": join_causes(reason.cause for reason in reasons),
+    }
 
 
 def join_causes(causes: Iterable[str]) -> str:
@@ -58,8 +62,8 @@ def suggest_remedy(causes: str, *, program: bool = False) -> str:
     return next((remedies[cause] for cause in remedies if cause in known), remedies[LATE])
 
 
-def summarize_errors(complaints: Iterable[object]) -> list[str]:
+def summarize_errors(errors: Iterable[object]) -> list[str]:
     """Returns the first of several similar errors with a count of the others, as a list of at most
     one text."""
-    texts = [*map(str, complaints)]
+    texts = [*map(str, errors)]
     return [f"{texts[0]} (and {len(texts) - 1} more in other counts)"] if texts[1:] else texts

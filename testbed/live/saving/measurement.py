@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.settings import RunSettings
 from testbed.live.saving.description import Description
 from testbed.live.saving.loss_periods import LossPeriod
@@ -52,14 +53,14 @@ class Measurement:
     """The row in `Load.amounts` of each link (sender, receiver) and router (name, name) that has a
     counter."""
     restarts: Sequence[Window]
-    reasons: Sequence[str]
+    reasons: Sequence[VoidReason]
     """Why the run is void (invalid). Checking its records may add further reasons."""
     discarded: int = 0
     """The number of late runs that were discarded before this one."""
     program_warnings: Sequence[str] = ()
     """Warnings about the external program, from all runs of the same gossip."""
     unexplained: str = ""
-    """The entry of `reasons` that comes from the packet balance. Empty if there is none."""
+    """The text of the reason that comes from the packet balance. Empty if there is none."""
     not_checked: str = ""
     """Why the packet balance could not check this run. Empty if it could."""
     bridges: frozenset[str] = frozenset()

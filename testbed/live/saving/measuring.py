@@ -214,9 +214,10 @@ class Measurer:
         if measured.settings.kind == "saturated":  # the warm-up round is not measured
             start_ns += round(measured.order.round_s * 1e9)
         check = self._balance.get_result(start_ns, measured.stop_ns)
+        balance_reasons = [VoidReason(check.error)] if check.error else []
         return replace(
             measured,
-            reasons=[*filter(None, [check.error]), *measured.reasons],
+            reasons=[*balance_reasons, *measured.reasons],
             unexplained=check.error,
             not_checked=check.not_checked,
             loss_periods=self._balance.loss_periods.select(start_ns, measured.stop_ns),
@@ -275,7 +276,7 @@ class Measurer:
     ) -> Measurement:
         reasons = [run.link_lateness] if run.link_lateness else []
         if run.truncated_ns <= last.time_ns:
-            reasons.append(f"only its first {MAX_RECORDS:,} events are kept")
+            reasons.append(VoidReason(f"only its first {MAX_RECORDS:,} events are kept"))
         if self._monitor.failure and not run.alive <= run.arrivals_ns.keys():
             reasons.append(VoidReason(self._monitor.failure, void_reasons.FAILED))
         first = run.samples[0]
@@ -288,7 +289,7 @@ class Measurer:
         )
 
     def _measure_saturated(
-        self, run: Run, samples: Sequence[Sample], reasons: Sequence[str]
+        self, run: Run, samples: Sequence[Sample], reasons: Sequence[VoidReason]
     ) -> Measurement:
         """Returns a load interval as a saturated run. Its warm-up is the round before the interval,
         and has no events. As in an experiment, every live host has a delivery at the start."""
@@ -316,7 +317,7 @@ class Measurer:
         run: Run,
         samples: Sequence[Sample],
         settings: RunSettings,
-        reasons: Sequence[str],
+        reasons: Sequence[VoidReason],
         warm_up_ns: int = 0,
     ) -> Measurement:
         monitor, stop_ns, start_ns = self._monitor, samples[-1].time_ns, run.start_ns - warm_up_ns
@@ -336,7 +337,7 @@ class Measurer:
             reason = f"it shared {shared} with another rumor"
             reasons = [*reasons, VoidReason(reason, void_reasons.SHARED)]
         if counter_error := samples[-1].counter_error:
-            reasons, samples = [*reasons, counter_error], []
+            reasons, samples = [*reasons, VoidReason(counter_error)], []
         has_core_counters = all(
             (core, core) in self.counter_rows for core in run.network.graph.cores
         )
@@ -378,4 +379,5 @@ def _describe_overdue_rounds(runs: Sequence[Run], last: Sample) -> str:
     if not len(ticks := records[due & (records["event"] == Event.tick)]):
         return ""
     late_ns = np.quantile(ticks["value"] * (ticks["time_ns"] > last.time_ns), 0.99)
-    return health.describe_if_late("rounds", float(late_ns) / 1e9, runs[0].order.round_s)
+    reason = health.describe_if_late("rounds", float(late_ns) / 1e9, runs[0].order.round_s)
+    return reason.text if reason else ""

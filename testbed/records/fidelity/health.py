@@ -135,60 +135,60 @@ def void_runs(runs: pd.DataFrame, events: pd.DataFrame) -> pd.DataFrame:
         judged[name] = judged["run"].map(late.groupby("run")["value"].quantile(0.99) / 1e9)
         judged[name] = judged[name].astype(float)
     refusals = _describe_refused_sends(events)
-    reasons, all_causes = [], []
+    columns = []
     for row in judged.to_dict("records"):
-        earlier_reasons = row.get("reasons", "")
-        earlier_causes = row.get("causes", void_reasons.OTHER if earlier_reasons else "")
-        has_failed = void_reasons.FAILED in earlier_causes.split()
-        new_reasons = [
-            *filter(None, (refusals.get(row["run"]), *_describe_lateness(row, has_failed)))
-        ]
-        reasons.append("; ".join([*filter(None, [earlier_reasons]), *new_reasons]))
-        all_causes.append(
-            void_reasons.join_causes(
-                [*earlier_causes.split(), *map(void_reasons.get_cause, new_reasons)]
-            )
-        )
-    judged["reasons"], judged["causes"] = reasons, all_causes
-    judged["voided"] = judged["reasons"] != ""
-    return judged
+        has_failed = void_reasons.FAILED in row.get("causes", "").split()
+        found = [refusals.get(row["run"]), *_describe_lateness(row, has_failed)]
+        columns.append(_extend_columns(row, [reason for reason in found if reason]))
+    return _set_reason_columns(judged, columns)
 
 
 def add_void_reasons(
-    runs: pd.DataFrame, of_all: Sequence[str], of_each: Mapping[int, str]
+    runs: pd.DataFrame, of_all: Sequence[VoidReason], of_each: Mapping[int, VoidReason]
 ) -> pd.DataFrame:
     """Returns the table of runs with further void reasons, without duplicates. `of_all` are reasons
     for every run, and `of_each` maps a run number to a reason for that run."""
-    added = [
-        [text for text in (*of_all, of_each.get(run, "")) if text not in before]
-        for run, before in zip(runs["run"], runs["reasons"], strict=True)
-    ]
-    joined = [
-        "; ".join([*filter(None, [before]), *more])
-        for before, more in zip(runs["reasons"], added, strict=True)
-    ]
-    causes = [
-        void_reasons.join_causes([*before.split(), *map(void_reasons.get_cause, more)])
-        for before, more in zip(runs["causes"], added, strict=True)
-    ]
-    return runs.assign(reasons=joined, causes=causes, voided=[text != "" for text in joined])
+    columns = []
+    for row in runs[["run", "reasons", "causes"]].to_dict("records"):
+        candidates = [*of_all, of_each.get(row["run"])]
+        new = [reason for reason in candidates if reason and reason.text not in row["reasons"]]
+        columns.append(_extend_columns(row, new))
+    return _set_reason_columns(runs, columns)
 
 
-def _describe_lateness(run: Mapping[Any, Any], has_failed: bool) -> Iterator[str]:
-    """Yields a void reason, or "", for each lateness check. A run without any record is void too,
+def _extend_columns(run: Mapping[Any, Any], new: Sequence[VoidReason]) -> tuple[str, str]:
+    """Returns the columns `reasons` and `causes` of a run, with the `new` reasons added."""
+    old_text = run.get("reasons", "")
+    old_causes = run.get("causes", void_reasons.OTHER if old_text else "").split()
+    texts = [old_text, *(reason.text for reason in new)]
+    causes = [*old_causes, *(reason.cause for reason in new)]
+    return "; ".join(filter(None, texts)), void_reasons.join_causes(causes)
+
+
+def _set_reason_columns(runs: pd.DataFrame, columns: Sequence[tuple[str, str]]) -> pd.DataFrame:
+    runs = runs.assign(
+        reasons=[text for text, _ in columns], causes=[causes for _, causes in columns]
+    )
+    return runs.assign(voided=runs["reasons"] != "")
+
+
+def _describe_lateness(run: Mapping[Any, Any], has_failed: bool) -> Iterator[VoidReason | None]:
+    """Yields a void reason, or None, for each lateness check. A run without any record is void too,
     unless it `has_failed`, which already explains that."""
     if not (has_failed or any(np.isfinite(run[name]) for name in ("tick_p99_s", "receive_p99_s"))):
-        yield "no round or received message was recorded"
+        yield VoidReason("no round or received message was recorded")
     for name, (word, _) in GATES.items():
         yield describe_if_late(word, run[name], run["round_s"])
 
 
-def describe_if_late(what: str, late_s: float, round_s: float, *, at: str = " at p99") -> str:
-    """Returns a void reason if `late_s` is too large a share of the round, and "" otherwise. `what`
-    names the late events in the message."""
+def describe_if_late(
+    what: str, late_s: float, round_s: float, *, at: str = " at p99"
+) -> VoidReason | None:
+    """Returns a void reason if `late_s` is too large a share of the round, and None otherwise.
+    `what` names the late events in the message."""
     limit_s = MAX_LATE_SHARE * round_s
     if not late_s >= limit_s:  # also if the lateness is not known
-        return ""
+        return None
     message = f"{what} {late_s * 1e3:.0f} ms late{at}, limit {limit_s * 1e3:.0f} ms"
     return VoidReason(message, void_reasons.LATE)
 
@@ -199,13 +199,13 @@ _FULL_SEND_BUFFER = (
 )
 
 
-def _describe_refused_sends(events: pd.DataFrame) -> dict[int, str]:
+def _describe_refused_sends(events: pd.DataFrame) -> dict[int, VoidReason]:
     """Returns a void reason for each run in which a sender's kernel refused to send datagrams."""
     refused = events[(events["event"] == "drop") & (events["reason"] == Reason.send_error)]
     refusals = {}
     for run, sends in refused.groupby("run"):
         node, errno = (int(sends[name].mode()[0]) for name in ("host", "value"))
-        refusals[int(str(run))] = (
+        refusals[int(str(run))] = VoidReason(
             f"{len(sends)} sends failed, mostly at node {node} ({errorcode.get(errno, errno)})"
             + (_FULL_SEND_BUFFER if errno == EAGAIN else "")
         )

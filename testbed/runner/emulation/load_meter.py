@@ -17,6 +17,7 @@ import numpy as np
 from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell
 from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.records import load_series, loads
 from testbed.records.fidelity.packet_counts import Count, select_leaving_core
 from testbed.runner.run_tables import RunTableBuffer, is_read_each_round
@@ -241,4 +242,4 @@ class LoadMeter:
         if self._session.run_counters is not None:
             errors = self._session.run_counters.clear()
             for run in runs:
-                run.reasons += errors[:1]
+                run.reasons += map(VoidReason, errors[:1])

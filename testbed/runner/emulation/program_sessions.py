@@ -102,7 +102,7 @@ class ProgramSessions:
         expects_reports = has_multicasts and not self._have_all_runs_failed(boot)
         if expects_reports and not self._tables.network.has_reports:
             reason = explain_missing_reports(program, self.findings.is_impaired)
-            report.complaints.insert(0, f"{cells[0].protocol}: {reason}")
+            report.errors.insert(0, f"{cells[0].protocol}: {reason}")
         if program.counts:
             texts = (log.decode(errors="replace") for log in logs.values())
             report.facts["counts"] = program.counted(texts)
@@ -176,9 +176,10 @@ class ProgramSessions:
     def _have_all_runs_failed(self, boot: int) -> bool:
         """Returns whether every buffered run of a network is void because of a node's error."""
         runs = (each for each in self._tables.replicates if each.boot == boot)
-        return all(
-            void_reasons.FAILED in map(void_reasons.get_cause, each.reasons) for each in runs
-        )
+        for run in runs:
+            if not any(reason.cause == void_reasons.FAILED for reason in run.reasons):
+                return False
+        return True
 
     def _forget_session(self) -> None:
         """Discards the runs and the diagnosis of a failed session, and its idle measurement (run
@@ -191,12 +192,12 @@ class ProgramSessions:
 
     def _void_cells(self, boot: int, cells: Sequence[Cell], reason: str) -> None:
         """Adds the runs of cells whose program does not start, as void runs."""
-        tables, cause = self._tables, split_message(reason)[0]
+        tables, text = self._tables, split_message(reason)[0]
         for cell in cells:
             round_s = cell.run.planned_round_s
             for batch in batches(self._seed, tables.run_numbers, boot, cell, round_s):
                 for replicate in batch.replicates:
-                    replicate.reasons.append(VoidReason(cause, void_reasons.FAILED))
+                    replicate.reasons.append(VoidReason(text, void_reasons.FAILED))
                 tables.replicates += batch.replicates
             self._progress.advance(expected_s(cell))
         tables.add_network(boot, cells[0].graph())

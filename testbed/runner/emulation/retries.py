@@ -93,7 +93,7 @@ class Retries:
         assert session.skipping is not None
         for attempt in range(ATTEMPTS):
             first_index = len(self._tables.replicates)
-            session.skipping.failure = ""
+            session.skipping.failure = None
             self._workloads.run_whole_cell(cell)
             session.wait_until_idle()  # lets any delayed datagram arrive
             replicates = self._tables.replicates[first_index:]

@@ -21,6 +21,7 @@ from testbed.experiment.plan import virtual_time
 from testbed.experiment.plan.batches import Batch
 from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus
 from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.void_reasons import FAILED, VoidReason
 from testbed.experiment.probes import protocol_traits
 from testbed.progress import Progress
 from testbed.records import load_series, loads
@@ -105,7 +106,7 @@ class Workloads(RunTableBuffer):
     ) -> None:
         simulation.stop()
         replicate.stop_ns = simulation.now_ns
-        replicate.reasons += simulation.failures
+        replicate.reasons += [VoidReason(text, FAILED) for text in simulation.failures]
         records, hosts = simulation.recorder.finish()
         if quiet:
             messages = np.isin(records["event"], (SEND, RECEIVE, DUPLICATE))

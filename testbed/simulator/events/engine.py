@@ -48,7 +48,6 @@ from agents.runtime import endless, error_location, protocol_run
 from agents.runtime.protocol_run import SHARED_MULTICAST_ID, ProtocolError
 from agents.wire import Reason
 from testbed.errors import TestbedError
-from testbed.experiment.plan.void_reasons import FAILED, VoidReason
 from testbed.simulator.events import trace_recorder
 from testbed.simulator.events.datagrams import DatagramTransport
 from testbed.simulator.events.hops import Crossing
@@ -526,7 +525,7 @@ class Simulation:
         """Records an exception of the protocol, and ends the run at this node only."""
         reason = error_location.describe_error(error, node.protocol)
         name = self.network.graph.hosts[node.me].name
-        self.failures.append(VoidReason(f"the agent of {name} failed: {reason}", FAILED))
+        self.failures.append(f"the agent of {name} failed: {reason}")
         self._record_event(node, ERROR)
         self._record_event(node, STOP)
         node.over = True

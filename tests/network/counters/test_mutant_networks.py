@@ -66,7 +66,7 @@ def run(wrong: Wrong, trace: Path) -> str:
         wrong(session)
         session.wait_until(time.monotonic() + 1.0)
         session.stop([1])
-        return "; ".join(session.finish().complaints)
+        return "; ".join(session.finish().errors)
 
 
 @pytest.mark.long

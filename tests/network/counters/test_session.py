@@ -18,6 +18,7 @@ from testbed import machine
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.nfqueue import Nfqueue
 from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.void_reasons import VoidReason
 from tests import kernel_features
 from tests.network.capture import Ring, Tcpdump
 from tests.unit.topologies.trees import campus, read
@@ -63,7 +64,7 @@ def test_core_counts_equal_an_independent_capture_to_the_packet(tmp_path: Path) 
         _, counts = session.sample_core()
         seen = [datagram.type for ring in rings for datagram in ring.read()]
         assert sum(ring.lost() for ring in rings) == 0
-    assert report.complaints == []
+    assert report.errors == []
     counted: Counter[int] = Counter()
     for count in counts:
         counted[count.type] += count.packets
@@ -92,7 +93,7 @@ def test_core_counts_equal_tcpdump_to_the_packet(tmp_path: Path, graph: Graph, l
         report = session.finish()
         _, counts = session.sample_core()
         seen = sum((dump.stop() for dump in dumps), Counter())
-    assert report.complaints == []
+    assert report.errors == []
     assert sum(seen.values()) > least
     assert seen == Counter({PUSH: sum(count.packets for count in counts)})
 
@@ -107,7 +108,7 @@ def test_agents_that_keep_sending_cause_a_complaint_and_no_crash(
         session.wait_until_idle()
         session.stop([1])
         report = session.finish()
-    (complaint,) = report.complaints
+    (complaint,) = report.errors
     assert "agents were still sending" in complaint
 
 
@@ -116,7 +117,7 @@ def test_counters_balance_under_loss(tmp_path: Path) -> None:
         assert session.net["h1"].cmd("ip -6 addr") == "", "IPv6 would add packets of its own"
         spread(session, 0.5)
         report = session.finish()
-    assert report.complaints == []
+    assert report.errors == []
     lost = report.facts["loss"]["0.5"]
     # Beside the datagrams, loss meets a few IGMP reports that a new bridge sends.
     assert lost["offered"] >= report.facts["datagrams"] > 50
@@ -131,7 +132,7 @@ def test_a_loss_ratio_other_than_the_requested_one_causes_a_complaint(tmp_path: 
             key: replace(port, impairment=Impairment(loss_ratio=0.2))
             for key, port in session.shaping.wanted.items()
         }
-        (complaint,) = session.finish().complaints
+        (complaint,) = session.finish().errors
     assert complaint.startswith("configured loss 0.2, measured 0.")
 
 
@@ -141,8 +142,8 @@ def test_counters_balance_when_every_link_has_a_delay(tmp_path: Path) -> None:
         assert session.shaping.backend != "none"
         run_until(session, 1, lambda: sum(each.packets for each in session.sample_core()[1]) > 20)
         report = session.finish()
-    late = [each for each in report.complaints if "late at p99" in each]  # the machine's doing
-    assert [each for each in report.complaints if each not in late] == []
+    late = [each for each in report.errors if "late at p99" in each]  # the machine's doing
+    assert [each for each in report.errors if each not in late] == []
     assert report.facts["datagrams"] > 20
 
 
@@ -152,7 +153,7 @@ def test_datagrams_refused_by_a_router_are_reported_as_unplanned_loss(tmp_path: 
         session.wait_until_idle()
         session.net.get("r1").cmd("ip route del default")
         run_until(session, 3, lambda: refused(session) > 1)
-        (complaint,) = session.finish().complaints
+        (complaint,) = session.finish().errors
     assert re.match(
         r"s1 to r1: (\d+) datagrams were lost unexpectedly \(at most \1 rejected by r1\)",
         complaint,
@@ -183,7 +184,7 @@ def test_losses_before_a_trial_count_and_losses_during_it_do_not(
         with session.trial():
             refuse(session, 4)
         assert 0 < before < refused(session)
-        (complaint,) = session.finish().complaints
+        (complaint,) = session.finish().errors
     assert complaint.startswith(f"s1 to r1: {before} datagrams were lost")
 
 
@@ -196,7 +197,7 @@ def test_losses_count_again_once_a_downed_link_is_back_up(tmp_path: Path) -> Non
         refuse(session, 6)
         session.mark_links_up()
         after = refused(session)
-        (complaint,) = session.finish().complaints
+        (complaint,) = session.finish().errors
     assert 0 < before < after
     assert complaint.startswith(f"s1 to r1: {after - before} datagrams were lost")
 
@@ -211,13 +212,13 @@ def test_a_queue_process_that_dies_voids_the_run(tmp_path: Path) -> None:
         assert isinstance(backend, Nfqueue) and backend.pid is not None
         os.kill(backend.pid, signal.SIGKILL)
         deadline = time.monotonic() + 10
-        deaths: list[str] = []
+        deaths: list[VoidReason] = []
         while not deaths and time.monotonic() < deadline:
             session.wait_until(time.monotonic() + 0.01)
             deaths = session.deaths()
-        assert "exited with status -9, so its hosts are disconnected" in deaths[0]
+        assert "exited with status -9, so its hosts are disconnected" in deaths[0].text
         session.stop([1])
-        complaints = session.finish().complaints
+        complaints = session.finish().errors
     assert any("queue process" in each for each in complaints)
 
 
@@ -230,7 +231,7 @@ def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
         assert len(pids) == min(graph.nodes, 2 * machine.count_processors())
         assert [os.getsid(pid) for pid in pids] == pids
         spread(session, 0.5)
-        assert session.finish().complaints == []
+        assert session.finish().errors == []
 
 
 def test_an_agent_that_is_killed_is_reported_and_replaced(tmp_path: Path) -> None:
@@ -238,26 +239,26 @@ def test_an_agent_that_is_killed_is_reported_and_replaced(tmp_path: Path) -> Non
         session.start([order(1)])
         session.fleet.kill(2, signal.SIGKILL)
         deadline = time.monotonic() + 10
-        deaths: list[str] = []
+        deaths: list[VoidReason] = []
         while not deaths and time.monotonic() < deadline:
             session.wait_until(time.monotonic() + 0.01)
             deaths = session.deaths()
         session.stop([1])
-        assert deaths == ["the agent of h3 died (SIGKILL)"]
+        assert [death.text for death in deaths] == ["the agent of h3 died (SIGKILL)"]
         session.start([order(2, sources=[0])])
         reached: Counter[int] = Counter()
         while reached[2] < 4 and time.monotonic() < deadline:
             reached.update(run for run, _ in session.infections(0.05))
         session.stop([2])
         assert reached[2] == 4
-        assert session.finish().complaints == []
+        assert session.finish().errors == []
 
 
 def test_counters_detect_datagrams_of_another_program(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         h1, h2 = session.net.get("h1", "h2")
         h1.cmd(f"echo garbage > /dev/udp/{h2.IP()}/9000")
-        complaints = session.finish().complaints
+        complaints = session.finish().errors
     assert "another program" in "\n".join(complaints), complaints
 
 
@@ -274,11 +275,13 @@ def test_runs_of_an_agent_that_somebody_stopped_are_void_and_the_others_go_on(
         os.kill(session.fleet.pids[2], signal.SIGSTOP)
         session.stop([2])  # over before it is seen that h3 stands still
         deadline = time.monotonic() + 10
-        deaths: list[str] = []
+        deaths: list[VoidReason] = []
         while not deaths and time.monotonic() < deadline:
             session.wait_until(time.monotonic() + 0.01)
             deaths = session.deaths()
-        assert deaths == ["the agent of h3 was stopped by a signal (SIGSTOP?)"]
+        assert [death.text for death in deaths] == [
+            "the agent of h3 was stopped by a signal (SIGSTOP?)"
+        ]
         session.stop([3])
         session.start([order(4, sources=[0])])  # the new agent of h3 may not be there yet
         reached = set()
@@ -289,9 +292,9 @@ def test_runs_of_an_agent_that_somebody_stopped_are_void_and_the_others_go_on(
         session.stop([4])
         os.kill(session.fleet.pids[1], signal.SIGSTOP)  # while the session ends
         report = session.finish()
-    assert report.complaints == []
-    assert {*report.spoilt} - {4} == {2}  # h2 may have heard of the end of run 4 or not
-    assert report.spoilt[2] == deaths[0]
+    assert report.errors == []
+    assert {*report.void_runs} - {4} == {2}  # h2 may have heard of the end of run 4 or not
+    assert report.void_runs[2] == deaths[0]
 
 
 @pytest.mark.parametrize("agents", ["shared", "process"])
@@ -301,7 +304,7 @@ def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path, agents=agents) as session:
         pid = session.fleet._drivers[0].process.pid
         os.kill(pid, signal.SIGSTOP)
-        deaths: list[str] = []
+        deaths: list[VoidReason] = []
 
         def full() -> None:
             if not deaths:
@@ -311,8 +314,8 @@ def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
 
         while not deaths:
             session.fleet.send({"do": "clock", "ahead_s": 0.0}, [0], full)
-        assert "h1" in deaths[0]
-        assert "died (SIGKILL)" in deaths[0]
+        assert "h1" in deaths[0].text
+        assert "died (SIGKILL)" in deaths[0].text
         session.await_ready(range(4))
         assert session.ready == {0, 1, 2, 3}
 
@@ -331,4 +334,4 @@ def test_an_error_that_is_read_late_voids_its_own_run_and_not_the_next(tmp_path:
         assert session.deaths() == []
         session.stop([2])
         report = session.finish()
-    assert [*report.spoilt] == [1] and "RuntimeError" in report.spoilt[1]
+    assert [*report.void_runs] == [1] and "RuntimeError" in report.void_runs[1].text

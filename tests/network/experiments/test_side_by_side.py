@@ -109,7 +109,7 @@ def test_a_failed_final_check_voids_the_runs_of_its_network_only(tmp_path, monke
 
     def complain(session):
         report = finish(session)
-        report.complaints.extend(["a datagram is missing"] * (session.graph.nodes == 8))
+        report.errors.extend(["a datagram is missing"] * (session.graph.nodes == 8))
         return report
 
     monkeypatch.setattr(Session, "finish", complain)

@@ -17,6 +17,7 @@ import pytest
 from testbed import experiment
 from testbed.emulator.hosts.session import Session
 from testbed.experiment.plan.orders import SessionReport
+from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.progress import Progress
 from testbed.records import run_directory, unfinished
 from testbed.runner.emulation import emulate
@@ -107,7 +108,9 @@ def test_an_unexplained_datagram_voids_all_cells_of_its_network(tmp_path, monkey
 
     def one_too_many(session: Session) -> SessionReport:
         report = finish(session)
-        return replace(report, complaints=["a datagram is unexplained"], spoilt={1: "it hung"})
+        return replace(
+            report, errors=["a datagram is unexplained"], void_runs={1: VoidReason("it hung")}
+        )
 
     monkeypatch.setattr(Session, "finish", one_too_many)
     loaded = experiment.load(

@@ -99,7 +99,7 @@ def test_a_killed_source_restarts_with_its_stored_state(tmp_path: Path) -> None:
         assert session.deaths() == []
         session.stop([1])
         report = session.finish()
-    assert report.complaints == []
+    assert report.errors == []
     found = events(tmp_path, order, start_ns)
     notes = found[(found["event"] == "note") & (found["host"] == 1)]
     assert list(notes["value"]) == [0.0, 1.0]
@@ -126,7 +126,7 @@ def test_deliveries_before_a_restart_count_towards_settling(tmp_path: Path) -> N
         session.wait_until(start_ns / 1e9 + 1.0)
         settled = set(session.settlements(0))
         session.stop([1])
-        assert session.finish().complaints == []
+        assert session.finish().errors == []
     found = events(tmp_path, order, start_ns)
     delivered = found[(found["event"] == "deliver") & (found["host"] == 3)]
     whole = delivered["sequence"].nunique() == 5  # else one came while it was down

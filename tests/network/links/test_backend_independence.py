@@ -31,7 +31,7 @@ def gossip(session: Session) -> list[str]:
         assert time.monotonic() < deadline
         session.wait_until(time.monotonic() + 0.1)
     session.stop([1])
-    return session.finish().complaints
+    return session.finish().errors
 
 
 @pytest.mark.ci_cases(1)

@@ -283,10 +283,10 @@ def test_only_link_lateness_during_a_rumor_counts_against_it(start_network, monk
     unread_ms = dict.fromkeys(map(id, net._live_state.links.list_shapers()), 900)
     monkeypatch.setattr(Shaper, "late_ms", lambda shaper: unread_ms.pop(id(shaper), 0))
     spread = gossip.multicast().wait(30)
-    assert spread._rumor.run.link_lateness == ""
+    assert spread._rumor.run.link_lateness is None
     spread = gossip.multicast()
     unread_ms.update(dict.fromkeys(map(id, net._live_state.links.list_shapers()), 800))
-    assert "links were 800 ms late" in spread.wait(30)._rumor.run.link_lateness
+    assert "links were 800 ms late" in spread.wait(30)._rumor.run.link_lateness.text
 
 
 def stall(gossip: testbed.Gossip, monkeypatch, method: str, times: int) -> None:

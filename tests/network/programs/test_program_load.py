@@ -10,6 +10,7 @@ import pytest
 import testbed
 from testbed.analysis import metrics
 from testbed.evaluation.rows import cell_summary
+from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.runner.emulation.dissemination import Dissemination
 from tests.lateness import assert_healthy
 from tests.network.programs.test_programs import play
@@ -65,7 +66,7 @@ def test_the_resends_of_a_void_run_do_not_count_for_the_next(tmp_path: Path, mon
         started: list = []
         original(dissemination, lambda runs: (started.extend(runs), start(runs))[1], ended)
         if started[0].order.run == 2:
-            started[0].reasons.append("could not multicast")
+            started[0].reasons.append(VoidReason("could not multicast"))
 
     monkeypatch.setattr(Dissemination, "run", second_is_void)
     tables = play(tmp_path, describe(tmp_path, RESENDS), text=EXPERIMENT, repeats=3)

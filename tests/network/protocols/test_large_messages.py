@@ -49,7 +49,7 @@ def test_copies_of_a_large_message_leave_in_turn_and_are_checked(
     ) as session:
         start_ns = spread(session, 4, check_ms=200)
         report = session.finish()
-    assert report.complaints == []
+    assert report.errors == []
     events, _ = collector.read_events(tmp_path, pd.DataFrame({"run": [1], "start_ns": [start_ns]}))
     sent, received = (events[events["event"] == kind] for kind in ("send", "receive"))
     assert list(map(packets, sent["bytes"])) == list(map(packets, received["bytes"])) == [75] * 3
@@ -66,7 +66,7 @@ def test_the_balance_holds_if_nodes_die_while_they_send_receive_and_check(tmp_pa
         session.kill(range(4))
         session.revive(range(4))
         session.await_ready(range(4))
-        assert session.finish().complaints == []
+        assert session.finish().errors == []
 
 
 def test_queues_for_whole_paths_lose_packets_at_the_receivers_link(
@@ -79,7 +79,7 @@ def test_queues_for_whole_paths_lose_packets_at_the_receivers_link(
         spread(session, 1)
         report = session.finish()
         assert session.infections(0) == []
-    assert report.complaints == []
+    assert report.errors == []
     assert report.facts["whole_paths"]
     loss = report.facts["loss"]["0.3"]
     assert loss["offered"] == 7 * 75

@@ -57,7 +57,7 @@ def test_link_counts_of_a_fat_tree_match_the_senders_traces(tmp_path):
         session.start([Order(1, 1, "push", options, "free", 0.02, "all", payload_bytes=64)])
         session.wait_until(time.monotonic() + 1)
         session.stop([1])
-        assert session.finish().complaints == []
+        assert session.finish().errors == []
         counted, (_, core) = on_links(session.counters, graph), session.sample_core()
         if dump:
             assert dump.stop().total() == counted[link.upper, link.lower] > 0

@@ -18,6 +18,7 @@ from testbed.experiment.faults import Fault
 from testbed.experiment.faults.kinds import KINDS, Kind
 from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.weather import Row
+from testbed.experiment.plan.void_reasons import LATE, VoidReason
 from testbed.records.fidelity.unplanned_loss import UnplannedLoss
 from topologies import two_subnets
 from topologies.graph import Graph
@@ -99,7 +100,7 @@ def test_a_step_that_is_done_too_late_is_named(
     now_ns = player.start_ns + round((1 + late_s) * 1e9)
     player.advance()
     assert session.said == ["impair", "impair"]
-    assert player.lateness_error == said
+    assert player.lateness_error == (VoidReason(said, LATE) if said else None)
 
 
 def test_a_step_for_a_program_may_be_late_by_a_tenth_of_the_time_between_multicasts(
@@ -120,7 +121,10 @@ def test_a_step_for_a_program_may_be_late_by_a_tenth_of_the_time_between_multica
         monkeypatch.setattr(time, "monotonic_ns", lambda now=later_ns: now)
         player.advance()
         late[late_s] = player.lateness_error
-    assert late == {0.02: "", 0.11: "step weather of fault 0 110 ms late, limit 100 ms"}
+    assert late == {
+        0.02: None,
+        0.11: VoidReason("step weather of fault 0 110 ms late, limit 100 ms", LATE),
+    }
 
 
 def test_a_full_socket_is_excused_while_its_agent_is_stopped_and_no_longer(

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from testbed.emulator.hosts.hang_detector import EXIT, MAX_SILENCE_S, MAX_STOPPED_S, HangDetector
+from testbed.experiment.plan.void_reasons import STOPPED, VoidReason
 
 
 @pytest.fixture
@@ -37,7 +38,7 @@ def test_an_agent_is_ended_when_it_has_been_stopped_for_long(process: Any) -> No
     stop(process)
     assert watch.poll(fleet(process), 10.0) == []  # it may go on at once
     assert watch.poll(fleet(process), 10.0 + MAX_STOPPED_S + 0.1) == [3]
-    assert watch.ended == {3: "was stopped by a signal (SIGSTOP?)"}
+    assert watch.ended == {3: VoidReason("was stopped by a signal (SIGSTOP?)", STOPPED)}
     assert watch.poll(fleet(process), 20.0) == []  # once is enough
     assert watch.note_death(3) == 12 - 5
 
@@ -62,7 +63,7 @@ def test_an_agent_that_does_not_answer_for_60_s_is_ended(process: Any) -> None:
     watch.note_confirmation(3, 7, 110.0)
     assert watch.poll(fleet(process), 109.0 + MAX_SILENCE_S) == []
     assert watch.poll(fleet(process), 111.0 + MAX_SILENCE_S) == [3]
-    assert watch.ended[3].startswith("did not respond for 60 s (state ")
+    assert watch.ended[3].text.startswith("did not respond for 60 s (state ")
 
 
 def test_a_death_spoils_the_runs_whose_end_the_agent_has_not_confirmed() -> None:
@@ -70,6 +71,6 @@ def test_a_death_spoils_the_runs_whose_end_the_agent_has_not_confirmed() -> None
     watch.expect_confirmations([1, 2], [7, 8], 0.0)
     watch.note_confirmation(1, 7, 0.1)
     watch.expect_confirmations([1], [EXIT], 0.2)
-    watch.note_death(1, "the agent of h2 died")
+    watch.note_death(1, VoidReason("the agent of h2 died"))
     watch.note_death(2)  # by a fault
-    assert watch.void_runs == {8: "the agent of h2 died"}
+    assert watch.void_runs == {8: VoidReason("the agent of h2 died")}

@@ -125,7 +125,7 @@ def test_pressure_of_this_machine_can_be_read() -> None:
     ("cause", "remedy"),
     [
         (void_reasons.FAILED, "to fix the protocol"),
-        (void_reasons.get_cause(STATES["T"]), "to avoid stopping the agents"),
+        (STATES["T"].cause, "to avoid stopping the agents"),
         (void_reasons.LATE, "a longer round"),
         (f"{void_reasons.FAILED} {void_reasons.LATE}", "to fix the protocol"),
     ],
@@ -167,9 +167,9 @@ def test_sends_that_the_sender_s_kernel_refused_void_their_run_alone() -> None:
 
 def test_a_step_that_came_late_spoils_its_runs_as_all_lateness_does() -> None:
     reason = health.describe_if_late("step kill of fault 0", 0.2, 0.5, at="")
-    assert reason == "step kill of fault 0 200 ms late, limit 50 ms"
-    assert health.describe_if_late("packets", 0.04999, 0.5) == "", "below a tenth of the round"
-    given = runs(1).assign(reasons=reason, causes=void_reasons.get_cause(reason))
+    assert reason and reason.text == "step kill of fault 0 200 ms late, limit 50 ms"
+    assert health.describe_if_late("packets", 0.04999, 0.5) is None, "below a tenth of the round"
+    given = runs(1).assign(**void_reasons.make_columns([reason]))
     judged = health.void_runs(given, events((1, "tick", 1e9)))
     assert health.void_only_for_lateness(health.summarize(judged, [], {}), judged)
 

@@ -17,6 +17,7 @@ from testbed.experiment.faults.timeline import Timeline
 from testbed.experiment.plan.batches import Batch
 from testbed.experiment.plan.orders import SessionReport
 from testbed.experiment.plan.replicates import Replicate, replicates
+from testbed.experiment.plan.void_reasons import LATE, VoidReason
 from testbed.progress import Plain, Progress
 from testbed.runner.emulation import networks
 from testbed.runner.emulation.duration import estimate_runs_s
@@ -59,11 +60,13 @@ def test_late_links_void_only_the_runs_of_their_batch() -> None:
         workloads(mine, session)._void_if_links_late(each)
     assert mine.load_controller._links_late_ratio == 25 / 200
     assert [each.reasons for each in early] == [[], []]
-    assert [each.reasons for each in late] == [["packets 25 ms late at p99, limit 20 ms"]] * 2
+    assert [each.reasons for each in late] == [
+        [VoidReason("packets 25 ms late at p99, limit 20 ms", LATE)]
+    ] * 2
 
 
-@pytest.mark.parametrize("late", ["", "step kill of fault 0 45 ms late, limit 40 ms"])
-def test_a_step_that_came_late_voids_every_run_of_its_batch(late: str) -> None:
+@pytest.mark.parametrize("late", [None, VoidReason("step kill of fault 0 45 ms late", LATE)])
+def test_a_step_that_came_late_voids_every_run_of_its_batch(late: VoidReason | None) -> None:
     batch = Batch(Timeline((), (0,), {}, {}, {}), runs(first=1, round_s=0.4))
     player: Any = SimpleNamespace(windows=[], unplugged={3}, lateness_error=late, executed_steps=[])
     mine = emulation()
@@ -76,10 +79,11 @@ def test_a_step_that_came_late_voids_every_run_of_its_batch(late: str) -> None:
 def test_a_stopped_agent_voids_only_the_affected_runs() -> None:
     mine = emulation()
     mine.replicates = runs(first=1, round_s=0.4)
-    mine._void_reported_runs(0, SessionReport([], {}, {2: "the agent of h3 was stopped"}))
-    assert [each.reasons for each in mine.replicates] == [[], ["the agent of h3 was stopped"]]
+    stopped = VoidReason("the agent of h3 was stopped")
+    mine._void_reported_runs(0, SessionReport([], {}, {2: stopped}))
+    assert [each.reasons for each in mine.replicates] == [[], [stopped]]
     mine._void_reported_runs(0, SessionReport(["a datagram is unexplained", "another"], {}))
-    assert [each.reasons[-1] for each in mine.replicates] == ["a datagram is unexplained"] * 2
+    assert [each.reasons[-1].text for each in mine.replicates] == ["a datagram is unexplained"] * 2
 
 
 def test_a_long_delay_by_late_runs_is_reported_once_for_all_experiments(capsys) -> None:
