@@ -323,7 +323,7 @@ def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
 def test_an_error_that_is_read_late_voids_its_own_run_and_not_the_next(tmp_path: Path) -> None:
     file = tmp_path / "broken.py"
     source = re.sub(r" +TYPE = .*\n", "", registry.load("push").path.read_text())
-    file.write_text(source.replace("id, kept = self.new_id()", "raise RuntimeError"))
+    file.write_text(source.replace("id, store_action = self.new_id()", "raise RuntimeError"))
     with Session(two_subnets.build(hosts=4), ["push", str(file)], tmp_path) as session:
         session.start([replace(order(1, [0]), protocol=str(file))])
         session.start([order(2, [0])])
