@@ -211,7 +211,8 @@ def validate(
                 if stop.args:
                     stop.add_note("finished experiments are kept; pass resume=True to continue")
                 raise
-        return cast(Validation, result_reader.read_result(outcome.run_dir, outcome.notes))
+        notes = tuple(note.text for note in outcome.notes)
+        return cast(Validation, result_reader.read_result(outcome.run_dir, notes))
 
 
 def sweep(
@@ -410,6 +411,5 @@ def _make_result(outcome: Outcome) -> Result:
     from testbed.records import analysis_cache
 
     tables = analysis_cache.load_tables(outcome.run_dir)
-    return Result(
-        outcome.run_dir, tables, outcome.verdicts, [*map(dict, outcome.summary)], outcome.notes
-    )
+    summary, notes = [*map(dict, outcome.summary)], tuple(note.text for note in outcome.notes)
+    return Result(outcome.run_dir, tables, outcome.verdicts, summary, notes, outcome.notes)

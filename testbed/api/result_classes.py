@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
     from testbed.summary.answer import group_comparison
     from testbed.summary.answer.answer import Answer
+    from testbed.summary.notes import Note
     from testbed.verdicts.verdict import Verdict
 
 _OPTION_COLUMNS = ("fan_out", "replacement", "retention")
@@ -249,6 +250,8 @@ class Result(_ResultWithVerdicts):
     """A row for each cell, with mean, standard deviation and 95% interval of each metric."""
     notes: Sequence[str] = field(default=(), compare=False)
     """Notes from the call that produced this result, such as why a claim was not tested."""
+    _placed_notes: Sequence[Note] = field(default=(), compare=False)
+    """Those `notes` whose place on the screen is known. `show` may shorten or omit them."""
 
     def _tables(self) -> list[RunTables]:
         return [self.tables]
@@ -376,13 +379,17 @@ class Result(_ResultWithVerdicts):
         from testbed.reports.plots import figures
         from testbed.reports.terminal.outcome import Outcome
         from testbed.runner.stored.stored_outcome import adapt_to_script
-        from testbed.summary import long_note
+        from testbed.summary.notes import Note, list_screen_texts
 
         manifest, health = self.tables.manifest, dict(self.tables.health)
         drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
         ranked = figures.sort_plot_names(drawn, self._tables(), self.verdicts) if drawn else []
-        script, notes = manifest.get("script"), self.notes
+        script = manifest.get("script")
         details = details or bool(script and script.get("claims"))  # the script asked for verdicts
+        placed = {note.text: note for note in self._placed_notes}
+        notes = self.notes
+        if not details:
+            notes = list_screen_texts(placed.get(text, Note(text)) for text in notes)
         outcome = Outcome(
             run_dir=self.run_dir,
             experiment=manifest["experiment"]["name"],
@@ -391,7 +398,7 @@ class Result(_ResultWithVerdicts):
             summary=self._rows,
             verdicts=self.verdicts,
             plots={name: drawn[name] for name in ranked},
-            notes=tuple(_reword_for_python(notes if details else long_note.shorten_notes(notes))),
+            notes=tuple(map(Note, _reword_for_python(notes))),
             details=details,
         )
         with spelling.in_python():

@@ -21,14 +21,14 @@ from testbed.runner.stored import repetition
 from testbed.simulator.sandbox import captured_output
 from testbed.spelling import MAX_NAMED
 from testbed.summary.conditions import network_line
-from testbed.summary.long_note import LongNote
+from testbed.summary.notes import Note, make_detail
 from testbed.verdicts import user_protocols
 from testbed.verdicts.selection import LEAST_RUNS
 
 
 def list_notes(
     run_dir: Path, tables: RunTables, judged_claim_ids: Collection[str]
-) -> tuple[str, ...]:
+) -> tuple[Note, ...]:
     """Returns the notes in the order in which they are printed."""
     experiment = tables.manifest["experiment"]
     claim_ids = experiment.get("claims", [])
@@ -44,15 +44,7 @@ def list_notes(
     comparisons = user_protocols.describe_against_push(
         [tables], row_settings.name_arms, max_variants=MAX_NAMED
     )
-    return (
-        *network_line.describe_run_networks([tables]),
-        *clock_lines.describe_runs([tables]),
-        *describe_looks(tables.manifest),
-        *map(LongNote, network_notes),
-        *repetition.describe_copies(tables.manifest),
-        *(too_few_runs_notes if tables.runs["nodes"].nunique() > 1 or script.get("claims") else ()),
-        *_describe_unjudged_claims(asked_claim_files if script else (), judged_claim_ids),
-        *map(LongNote, comparisons),
+    diagnostics = [
         *_describe_silent_protocols(tables),
         *_describe_printed_output(run_dir),
         *_describe_program_counts(tables),
@@ -62,6 +54,26 @@ def list_notes(
         *_describe_failed_requests(tables),
         *tables.health.get("captures", ()),
         *_describe_stale_latest(run_dir.parent),
+    ]
+    return (
+        *network_line.describe_run_networks([tables]),
+        *map(Note, clock_lines.describe_runs([tables])),
+        *map(Note, describe_looks(tables.manifest)),
+        *map(make_detail, network_notes),
+        *repetition.describe_copies(tables.manifest),
+        *map(
+            Note,
+            (
+                too_few_runs_notes
+                if tables.runs["nodes"].nunique() > 1 or script.get("claims")
+                else ()
+            ),
+        ),
+        *map(
+            Note, _describe_unjudged_claims(asked_claim_files if script else (), judged_claim_ids)
+        ),
+        *map(make_detail, comparisons),
+        *map(Note, diagnostics),
     )
 
 

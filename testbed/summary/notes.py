@@ -42,13 +42,23 @@ class Note:
     about: tuple[str, ...] = ()
     """Metrics, kinds of measure or other subjects. The first that a table has gets the footnote."""
     short: str = ""
-    """The wording below a table, if it differs from `text`. It omits what the table shows."""
+    """A shorter wording that replaces `text` below a table."""
 
 
 def make_detail(text: str, *about: str) -> Note:
     """Returns a note that is a footnote if the table has one of the subjects that it is `about`,
     and is otherwise shown only with `--details`."""
     return Note(text, Place.DETAILS, about)
+
+
+def list_texts(notes: Iterable[Note]) -> list[str]:
+    return [note.text for note in notes]
+
+
+def list_screen_texts(notes: Iterable[Note]) -> list[str]:
+    """Returns what the screen prints without `--details`: the short wording of each note that has
+    one, and the text of the others if they have a line of their own."""
+    return [note.short or note.text for note in notes if note.short or note.place is Place.LINE]
 
 
 def select_texts(notes: Iterable[Note], *places: Place) -> list[str]:

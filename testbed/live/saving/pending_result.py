@@ -61,7 +61,9 @@ class _PendingResult(Result):
             except KeyboardInterrupt as interrupt:
                 interrupt.add_note(_format_hint(absolute_dir))
                 raise
-            fields |= {name: getattr(outcome, name) for name in ("verdicts", "summary", "notes")}
+            fields["verdicts"], fields["summary"] = outcome.verdicts, outcome.summary
+            fields["notes"] = tuple(note.text for note in outcome.notes)
+            fields["_placed_notes"] = outcome.notes
             del fields["_is_unevaluated"], fields["_draws"]
         del fields["_absolute_dir"]
         object.__setattr__(self, "__class__", Result)
@@ -82,8 +84,9 @@ def conclude_save(run_dir: Path, tables: RunTables, *, draws: bool) -> Result:
     outcome = finish.conclude(run_dir, draw_plots=draws)
     if draws:
         _drawn.add(absolute_dir)
-    summary = [*map(dict, outcome.summary)]
-    return _register_result(Result(run_dir, tables, outcome.verdicts, summary, outcome.notes))
+    summary, notes = [*map(dict, outcome.summary)], tuple(note.text for note in outcome.notes)
+    result = Result(run_dir, tables, outcome.verdicts, summary, notes, outcome.notes)
+    return _register_result(result)
 
 
 def _register_result(result: Result) -> Result:

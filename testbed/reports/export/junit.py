@@ -14,6 +14,7 @@ from typing import NamedTuple
 from xml.etree import ElementTree
 
 from testbed.records import atomic_files
+from testbed.summary.notes import list_texts
 lazy from testbed.evaluation.expect import user_claims
 lazy from testbed.reports.terminal.outcome import Outcome
 lazy from testbed.summary.verdicts import claim_text, standing_lines, wording
@@ -89,7 +90,7 @@ def write(
             reasons = ". ".join(filter(None, [reasons, row.remedy]))
             summary = ": ".join(filter(None, [claim_text.describe_claim(row), summary]))
         if element == "failure" and row.claim == BOUND:  # the notes may have the cause
-            summary = "\n".join([summary, *outcome.notes])
+            summary = "\n".join([summary, *list_texts(outcome.notes)])
         cases.append(_Case(wording.name(row, rows), element, reasons, summary))
     for standing, status in claims:
         if not (standing.holds or standing.failed):

@@ -23,10 +23,10 @@ from testbed.reports.terminal import (
 )
 from testbed.reports.terminal.console import Terminal
 from testbed.reports.terminal.table_layout import Texts
-from testbed.summary import long_note
 from testbed.summary.answer import assembly
 from testbed.summary.answer.answer import Answer
 from testbed.summary.conditions import changed_settings, network_line
+from testbed.summary.notes import list_screen_texts
 
 _MARKUPS = {".md": table_formats.format_markdown, ".tex": table_formats.format_latex}
 _WIDTH = 80
@@ -109,6 +109,6 @@ def _list_conditions(stored: StoredRows) -> list[str]:
     changed = changed_settings.format_changed_line(manifests, stored.rows, stored.swept)
     return [
         *([changed] if changed else []),
-        *long_note.shorten_notes(network_line.describe_run_networks(tables)),
+        *list_screen_texts(network_line.describe_run_networks(tables)),
         *clock_lines.describe_runs(tables),
     ]

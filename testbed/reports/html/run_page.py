@@ -100,6 +100,7 @@ def text(
     )
     from testbed.reports.terminal import effects_table
     from testbed.summary.conditions import network_line
+    from testbed.summary.notes import list_texts
     from testbed.summary.verdicts import wording
     from testbed.verdicts import claim_standing
 
@@ -131,13 +132,14 @@ def text(
             except RunError as error:
                 page.notes.append(f"A plot is not shown: {error}.")
     titles = {name: plots.load(name).TITLE for name in pictures if name in plots.names()}
+    networks = network_line.describe_run_networks(tables) if len(page.experiments) == 1 else []
     return rendering.render(
         "report.html",
         run=page,
         name=read_name(run_dir),
         home=home,
         **effects_table.make_template_values(page._answer),
-        networks=network_line.describe_run_networks(tables) if len(page.experiments) == 1 else [],
+        networks=list_texts(networks),
         pictures=pictures,
         titles=titles,
         number=wording.format_number,

@@ -29,10 +29,10 @@ from testbed.reports.terminal import (
 )
 from testbed.reports.terminal.console import Terminal
 from testbed.spelling import MAX_NAMED
-from testbed.summary import long_note
 from testbed.summary.answer import assembly
 from testbed.summary.answer.answer import Answer
 from testbed.summary.conditions import changed_settings
+from testbed.summary.notes import Note, list_screen_texts, list_texts
 from testbed.summary.verdicts import standing_lines, wording
 from testbed.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
 
@@ -63,7 +63,7 @@ class Outcome:
     """Whether this is the result of a validation. Then `show` leaves out the table."""
     tables: dict[str, list[list[str]]] = field(default_factory=dict)
     """Extra tables that claims provide, by title. The first row of each is its heading."""
-    notes: tuple[str, ...] = ()
+    notes: tuple[Note, ...] = ()
     """Remarks on the whole result."""
     engine: str = ""
     """The engine of simulated runs; empty for runs on hosts."""
@@ -126,7 +126,7 @@ class Outcome:
             "health": {"ok": self.health["ok"], "reasons": self.health["reasons"]},
             "summary": self.summary,
             "plots": {name: str(path) for name, path in self.plots.items()},
-            "notes": list(self.notes),
+            "notes": list_texts(self.notes),
         }
 
     def show(self) -> None:
@@ -172,7 +172,7 @@ class Outcome:
             console.say(f"only some parts were tested: {missing_parts}")
         self._show_changed_settings(console)
         for note in self.notes:
-            console.say(note)
+            console.say(note.text)
         for text in origin.describe_origin(self._manifest):
             console.unbroken(text)
         if self.plots:
@@ -186,7 +186,7 @@ class Outcome:
             console.say(self.headline, style="bold")
 
     def _show_validation_summary(self, console: Terminal) -> None:
-        manifest = self._manifest or {"summary_notes": self.notes}
+        manifest = self._manifest or {"summary_notes": list_texts(self.notes)}
         summary = validation_summary.make_summary(self.verdicts, manifest)
         warnings = [f"not healthy: {reason}" for reason in self._describe_health()]
         for line in summary_screen.lay_out_summary(summary, warnings):
@@ -226,7 +226,7 @@ class Outcome:
         # Only a betting test has a cap, and its error rate does not depend on the number of looks.
         is_betting = self.bounds and all(v.details and "cap" in v.details[0] for v in self.bounds)
         hidden = () if is_retested and not is_betting else merging.describe_looks(self._manifest)
-        for note in long_note.shorten_notes(self.notes):
+        for note in list_screen_texts(self.notes):
             if note not in hidden:
                 console.say(note, indent=verdict_lines.INDENT)
         if self.plots:

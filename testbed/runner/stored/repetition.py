@@ -14,7 +14,7 @@ from testbed.experiment import Experiment
 from testbed.experiment.sources import FOLDER, PLACEHOLDER, Sources
 from testbed.records import atomic_files, unfinished
 from testbed.records.repeat_command import format_repeat_command
-from testbed.summary.long_note import LongNote
+from testbed.summary.notes import Note, make_detail
 
 Arguments = Mapping[str, Any]
 """`name`, `variant`, `protocols`, `settings`, `repeats` and perhaps `metrics` and `expect`, as
@@ -119,11 +119,11 @@ def write_copies(sources: Sources, run_dir: Path) -> None:
             atomic_files.chown_to_sudo_user(path)
 
 
-def describe_copies(manifest: Mapping[str, Any]) -> Iterator[str]:
+def describe_copies(manifest: Mapping[str, Any]) -> Iterator[Note]:
     """Yields a line on the user's copied files, and one on the other files that a repeat needs."""
     reasons = manifest.get("not_copied", {})
     if kept := sorted(manifest.get("sources", {}).keys() - reasons.keys()):
-        yield LongNote(f"Copied to {FOLDER}/: {_join_names(kept)}.")
+        yield make_detail(f"Copied to {FOLDER}/: {_join_names(kept)}.")
     needed = [f"{name} ({why})" for name, why in sorted(reasons.items())]
     needed += [f"{each} (a virtual environment)" for each in manifest.get("environments", ())]
     for name, listing in sorted(manifest.get("listed", {}).items()):
@@ -132,7 +132,7 @@ def describe_copies(manifest: Mapping[str, Any]) -> Iterator[str]:
     if needed:
         yield f"Not copied, but needed to reproduce this result: {_join_names(needed)}."
     if stale := manifest.get("stale_data"):
-        yield (
+        yield Note(
             "Edited after your module read it, so a rerun may give different results: "
             f"{_join_names(stale)}."
         )

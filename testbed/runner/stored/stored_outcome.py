@@ -21,6 +21,7 @@ from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import finish
 from testbed.runner.notes import list_notes
 from testbed.runner.stored import later_claims
+from testbed.summary.notes import Note
 from testbed.summary.verdicts import wording
 from testbed.verdicts.upgrade import read_stored_verdicts
 from testbed.verdicts.verdict import BOUND
@@ -41,9 +42,9 @@ def read_run(
     notes = list_notes(run_dir, stored, {each.claim for each in verdicts})
     old = sorted(row.verdict for row in read_stored_verdicts(run_dir) if row.claim == BOUND)
     if expect:
-        notes = (*stored_claims.describe_later_claims(tables), *notes)
+        notes = (*map(Note, stored_claims.describe_later_claims(tables)), *notes)
     elif old and old != sorted(row.verdict for row in outcome.bounds):
-        notes = (_CORRECTED, *notes)
+        notes = (Note(_CORRECTED), *notes)
     return replace(
         outcome,
         tables=claims.tables(verdicts),
@@ -63,7 +64,8 @@ def adapt_to_script(outcome: Outcome, script: Mapping[str, Any] | None) -> Outco
     undecided, notes = wording.undecided_claims(outcome.verdicts), outcome.notes
     decided = [row for row in outcome.verdicts if row.claim not in (*undecided, BOUND)]
     if decided and outcome.shows_open:
-        notes += (f"{wording.summarize_claims(decided)} `testbed report` shows the verdicts.",)
+        text = f"{wording.summarize_claims(decided)} `testbed report` shows the verdicts."
+        notes += (Note(text),)
     return replace(outcome, verdicts=outcome.bounds, notes=notes)
 
 
@@ -78,7 +80,7 @@ def read_sweep(folder: Path, metrics: Sequence[str], expect: Sequence[str]) -> S
     if note := sweep_trials.describe_unfinished(len(trials), sweep.trials):
         notes.append(note)
     return replace(
-        sweep, plots=_find_plots(folder), notes=notes, networks=[*notes, *sweep.networks]
+        sweep, plots=_find_plots(folder), notes=notes, networks=[*map(Note, notes), *sweep.networks]
     )
 
 
@@ -101,7 +103,7 @@ def read_validation(run_dir: Path, metrics: Sequence[str], *, with_summary: bool
         brief=True,
         plots=_find_plots(run_dir),
         tables=claims.tables(verdicts),
-        notes=tuple(manifest["notes"]),
+        notes=tuple(map(Note, manifest["notes"])),
     )
 
 

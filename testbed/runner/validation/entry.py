@@ -36,6 +36,7 @@ from testbed.runner.validation.judging import Family, Sampled
 from testbed.runner.validation.plans import Plan
 from testbed.runner.validation.resumption import NAME, ResumeLog
 from testbed.runner.workers.work_queue import WorkQueue
+from testbed.summary.notes import Note, list_texts
 from testbed.verdicts import user_protocols
 from topologies.file_reader_hook import use_seed
 
@@ -199,7 +200,7 @@ def _conclude_validation(
                 clocks.select_judged(tables), row_settings.name_arms
             ),
         )
-        copies = [*describe_copies(repetition)]
+        copies = list_texts(describe_copies(repetition))
         notes = (*remarks, *clock_notes, *_list_notes(plan, resume_log), *copies)
         measured_remedies = _measure_remedies(tables)
         directory.write_json(
@@ -250,7 +251,7 @@ def _conclude_validation(
         brief=True,
         plots={name: final / "plots" / path.name for name, path in drawn.items()},
         tables=claim_registry.tables(verdicts),
-        notes=notes,
+        notes=tuple(map(Note, notes)),
     )
     run_directory.store_headline(final, outcome.headline)
     for name, each in runs.items():

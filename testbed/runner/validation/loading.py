@@ -22,6 +22,7 @@ from testbed.experiment.settings import Grid
 from testbed.runner import simulation
 from testbed.runner.validation import clocks, missing_sizes
 from testbed.summary.conditions.hierarchy_line import describe_hierarchies
+from testbed.summary.notes import list_texts
 from testbed.verdicts.claim import Claim
 from topologies.file_reader_hook import OTHER_DRAWS
 
@@ -127,7 +128,7 @@ class ExperimentLoader:
         of_user = ((cell.topology, cell.graph(), None) for cell in loaded.cells if cell.network)
         drawn = sorted({cell.topology for cell in loaded.cells if OTHER_DRAWS in cell.left_out})
         remarks = (f"ignored in {topology}: {OTHER_DRAWS}" for topology in drawn)
-        for line in (*describe_hierarchies(of_user), *remarks):
+        for line in (*list_texts(describe_hierarchies(of_user)), *remarks):
             warnings.warn(line, Notice, stacklevel=1)
         needed = self._find_protocols(name)
         used, spare = (

@@ -7,11 +7,13 @@ from itertools import starmap
 from agents.options import LISTED
 from testbed import spelling
 from testbed.analysis.routed_paths import find_exits, find_returns, trace_paths
-from testbed.summary.long_note import LongNote
+from testbed.summary.notes import Note, make_detail
 from topologies.graph import Graph
 
 
-def describe_hierarchies(networks: Iterable[tuple[str, Graph, frozenset[str] | None]]) -> list[str]:
+def describe_hierarchies(
+    networks: Iterable[tuple[str, Graph, frozenset[str] | None]],
+) -> list[Note]:
     """Returns a line on the core and the groups of each network, and another one if the core counts
     some packets more than once. A radio field gets none.
 
@@ -21,15 +23,18 @@ def describe_hierarchies(networks: Iterable[tuple[str, Graph, frozenset[str] | N
     for name, graph, counting_returns in networks:
         if not graph.near:
             graphs[name, _describe_core(graph)].append((graph, counting_returns))
-    lines: list[str] = []
+    notes = []
     for (name, core), own in graphs.items():
-        lines.append(LongNote(f"{name}: {core}; {_describe_groups([graph for graph, _ in own])}"))
+        notes.append(
+            make_detail(f"{name}: {core}; {_describe_groups([graph for graph, _ in own])}")
+        )
         if route := next(filter(None, starmap(_find_route_counted_twice, own)), None):
-            lines.append(
+            text = (
                 f"{name}: some routes leave the core and enter it again, such as "
                 f"{', '.join(route)}; their packets count towards the load each time"
             )
-    return lines
+            notes.append(Note(text))
+    return notes
 
 
 def name_cores(graphs: Iterable[Graph]) -> str:

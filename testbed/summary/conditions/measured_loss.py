@@ -7,10 +7,10 @@ from typing import Any
 from testbed.analysis.queries.cell_conditions import read_conditions
 from testbed.analysis.queries.conditions import Conditions
 from testbed.records.tables import RunTables
-from testbed.summary.long_note import LongNote
+from testbed.summary.notes import Note, make_detail
 
 
-def describe_measured_loss(tables: Sequence[RunTables]) -> list[str]:
+def describe_measured_loss(tables: Sequence[RunTables]) -> list[Note]:
     """Returns a line for each kind of link and configured loss, summed over all emulated networks.
     Only `--details` and the report show them. Raises GraphError for an unknown topology."""
     groups: defaultdict[tuple[Any, ...], list[Mapping[str, Any]]] = defaultdict(list)
@@ -33,7 +33,7 @@ def describe_measured_loss(tables: Sequence[RunTables]) -> list[str]:
     if uncounted:
         which = f"{uncounted} of its networks" if lines else "its links"
         lines.append(f"measured loss: this result has no count of the drops on {which}")
-    return [LongNote(line) for line in lines]
+    return [make_detail(line) for line in lines]
 
 
 def _list_cells(tables: RunTables, boot: int) -> list[Conditions]:

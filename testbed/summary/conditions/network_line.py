@@ -27,7 +27,7 @@ from testbed.spelling import join_words
 from testbed.summary.conditions import congestion, fault_line, save_lines
 from testbed.summary.conditions.hierarchy_line import describe_hierarchies, name_cores
 from testbed.summary.conditions.measured_loss import describe_measured_loss
-from testbed.summary.long_note import LongNote
+from testbed.summary.notes import Note, Place, make_detail
 from topologies.graph import Graph, GraphError
 from topologies.links import link_kinds, rule_version
 from topologies.model import link_levels
@@ -89,10 +89,10 @@ def _find_lossy_links(graph: Graph) -> Iterator[tuple[str, str]]:
         yield link_kinds.RECEIVERS, _AFTER
 
 
-def describe_run_networks(tables: Sequence[RunTables]) -> list[str]:
+def describe_run_networks(tables: Sequence[RunTables]) -> list[Note]:
     """Returns the lines on a script's saves, the faults, the networks and their congestion, for
     stored runs of one experiment; only the lines on the saves if the topology is not known here."""
-    saves = [line for each in tables for line in save_lines.describe_saves(each)]
+    saves = [Note(line) for each in tables for line in save_lines.describe_saves(each)]
     manifests = [each.manifest for each in tables]
     cells = (
         {**cell, "counting_returns": own.counting_returns, "is_live": own.is_live}
@@ -104,22 +104,24 @@ def describe_run_networks(tables: Sequence[RunTables]) -> list[str]:
         if not manifests:
             return []
         lines = describe_cell_networks(cells, manifests[0].get("engine", ""))
-        return saves + lines + congestion.describe_runs(tables) + describe_measured_loss(tables)
+        lines += map(Note, congestion.describe_runs(tables))
+        return saves + lines + describe_measured_loss(tables)
     except GraphError:
         return saves
 
 
-def describe_cell_networks(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
+def describe_cell_networks(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[Note]:
     """Returns a line for each topology of a manifest's cells, with ranges over all its cells.
     Further lines name its core and groups, and what a script's network has lost. The line on the
     faults comes first."""
     cells, by_topology = [*cells], defaultdict(list)
     has_faults = any(cell.get("faults") for cell in cells)
-    lines = fault_line.describe_cells([*map(parse_conditions, cells)]) if has_faults else []
+    faults = fault_line.describe_cells([*map(parse_conditions, cells)]) if has_faults else []
+    lines = [*map(Note, faults)]
     if engine in ENGINES_WITHOUT_NETWORK:
         return [
             *lines,
-            "network: none, because a round-based model has no routers, delays or rates",
+            Note("network: none, because a round-based model has no routers, delays or rates"),
         ]
     for cell in cells:
         by_topology[cell["topology"]].append(cell)
@@ -136,12 +138,12 @@ def describe_cell_networks(cells: Iterable[Mapping[str, Any]], engine: str = "")
                 for graph, cell in zip(graphs, distinct.values(), strict=True)
             )
         if places := _locate_fault_subnets(own):
-            lines.append(f"faults on {name}: {places}")
+            lines.append(Note(f"faults on {name}: {places}"))
         if left_out := dict.fromkeys(part for cell in own for part in cell.get("left_out", ())):
-            lines.append(f"ignored in {name}: {'; '.join(left_out)}")
+            lines.append(Note(f"ignored in {name}: {'; '.join(left_out)}"))
         assumed = dict.fromkeys(note for cell in own for note in cell.get("assumptions", ()))
-        lines += (LongNote(f"{name}: {note}") for note in assumed)
-    return lines + _describe_transport(cells)
+        lines += (make_detail(f"{name}: {note}") for note in assumed)
+    return [*lines, *map(Note, _describe_transport(cells))]
 
 
 def _locate_fault_subnets(cells: Sequence[Mapping[str, Any]]) -> str:
@@ -190,7 +192,7 @@ def _load_graph(cell: Mapping[str, Any]) -> Graph:
     return build_graph(cell["topology"], cell["nodes"], cell["loss_ratio"], parameters)
 
 
-def _describe_network(name: str, graphs: Sequence[Graph]) -> LongNote:
+def _describe_network(name: str, graphs: Sequence[Graph]) -> Note:
     """Returns the line on a topology's sizes and impairments. The short form has the core in place
     of the counts of routers and links, and names only the impairments that the network has."""
     counts, ends = defaultdict(list), defaultdict[Quantity, list[float]](list)
@@ -241,9 +243,10 @@ def _describe_network(name: str, graphs: Sequence[Graph]) -> LongNote:
         ", ".join([*present, f"{no} {' or '.join(absent)}"] if absent else present),
         places,
     ]
-    return LongNote(
+    return Note(
         f"network {name}: {', '.join(filter(None, parts))}; one-way paths between hosts: {paths}",
-        f"network: {'; '.join(filter(None, short))}",
+        Place.DETAILS,
+        short=f"network: {'; '.join(filter(None, short))}",
     )
 
 

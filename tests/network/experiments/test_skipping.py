@@ -18,6 +18,7 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import emulation, simulation
 from testbed.runner.validation.entry import validate
+from testbed.summary.notes import list_texts
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab, pytest.mark.long]
 
@@ -175,7 +176,7 @@ def test_a_wrong_choice_of_targets_is_noticed(tmp_path):
         stand_ins={"push": str(path)},
         seed=1,
     )
-    assert "clock = skip" in " ".join(outcome.notes)
+    assert "clock = skip" in " ".join(list_texts(outcome.notes))
     (check,) = (row for row in outcome.verdicts if row.part == "check: targets")
     assert check.p_refute < 0.001
 
@@ -194,7 +195,7 @@ def test_a_validation_stays_open_if_the_clocks_disagree(tmp_path):
         stand_ins={"push": str(mutant(tmp_path, line))},
         seed=1,
     )
-    assert "Real time disagrees" in " ".join(outcome.notes)
+    assert "Real time disagrees" in " ".join(list_texts(outcome.notes))
     on_hosts = [row for row in outcome.verdicts if row.runs and row.evidence == "emulated"]
     assert {row.verdict for row in on_hosts} == {"inconclusive"}
     assert all("virtual time changes" in row.reasons[0] for row in on_hosts)

@@ -12,6 +12,7 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import emulation
+from testbed.summary.notes import list_texts
 from tests.lateness import assert_in_time
 from tests.network.programs.test_programs import short_idle_times  # noqa: F401
 
@@ -50,7 +51,9 @@ def test_a_figure_is_counted_or_missing(tmp_path: Path) -> None:
     outcome = run(tmp_path, "", "neighbours=total", "linger_rounds=1")
     found = means(outcome)
     remarks = [
-        note for note in outcome.notes[1:] if not note.startswith(("Copied to", "Not copied"))
+        note
+        for note in list_texts(outcome.notes)[1:]
+        if not note.startswith(("Copied to", "Not copied"))
     ]
     assert (found["maelstrom_valid"], found["msgs_per_op"], remarks) == (1, 2, [])
     unknown = {"duplicates_per_message", "most_sends", "most_early_sends", "busiest_node"}
@@ -63,7 +66,7 @@ def test_a_figure_is_counted_or_missing(tmp_path: Path) -> None:
 def test_a_failed_read_is_named_and_costs_no_timeout(tmp_path: Path) -> None:
     outcome = run(tmp_path, "busy", name="latency")
     assert_in_time(means(outcome)["seconds_to_all"], 2)
-    assert "unanswered reads: 3; reads that failed: 3" in outcome.notes[-1]
+    assert "unanswered reads: 3; reads that failed: 3" in outcome.notes[-1].text
     assert "the error 11: later" in logs(outcome.run_dir)
 
 
@@ -80,7 +83,7 @@ def test_a_run_is_valid_as_in_maelstrom(tmp_path: Path, quirk: str, valid: int, 
     outcome = run(tmp_path, quirk, *["sources=one", "interval_s=0.5"] * (quirk == "forgets"))
     found = means(outcome)
     assert (found["delivery_ratio"], found["maelstrom_valid"]) == (1, valid)
-    assert said in outcome.notes[-1]
+    assert said in outcome.notes[-1].text
 
 
 @pytest.mark.thorough

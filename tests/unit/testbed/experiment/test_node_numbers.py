@@ -10,6 +10,7 @@ import pytest
 from testbed import experiment
 from testbed.experiment.cells import Experiment
 from testbed.summary.conditions import network_line
+from testbed.summary.notes import list_texts
 
 
 def load_chain(folder: Path, fault: str, *settings: str) -> tuple[Experiment, list[str]]:
@@ -58,6 +59,6 @@ def test_the_subnet_of_a_fault_is_printed_with_its_router(
     fault: str, nodes: str, places: str, tmp_path: Path
 ) -> None:
     loaded, _ = load_chain(tmp_path, fault, f"nodes={nodes}")
-    assert f"faults on chain: {places}" in network_line.describe_cell_networks(
-        loaded.manifest()["cells"]
+    assert f"faults on chain: {places}" in list_texts(
+        network_line.describe_cell_networks(loaded.manifest()["cells"])
     )

@@ -20,6 +20,7 @@ from testbed.reports.plots.view import View
 from testbed.simulator.events import unicast_paths
 from testbed.summary.conditions import network_line
 from testbed.summary.conditions.hierarchy_line import describe_hierarchies
+from testbed.summary.notes import list_texts
 from testbed.verdicts.predicted_load import predicted_load
 from tests import meshes
 from tests.tiers import first_seeds
@@ -75,7 +76,9 @@ def test_counters_simulator_prediction_and_line_agree_with_a_count_by_hand(seed)
 
     assert network_load(graph, "uniform", graph.nodes - 1).core == pytest.approx(expected)
     twice = {", ".join(graph.path(*pair)) for pair, count in by_pair.items() if count > 1}
-    named = re.findall("such as (.*);", "\n".join(describe_hierarchies([("mine", graph, None)])))
+    named = re.findall(
+        "such as (.*);", "\n".join(list_texts(describe_hierarchies([("mine", graph, None)])))
+    )
     assert {*named} <= twice and bool(named) == bool(twice)
 
 
@@ -110,13 +113,13 @@ def test_the_load_is_predicted_and_a_result_without_the_counts_keeps_its_line(tm
     assert load == pytest.approx(once, rel=0.02)  # five standard errors
     levels, _ = drawn(result, View(hue="level"))
     assert (levels["mean"][0], levels["predicted"][0]) == pytest.approx((load, once))
-    assert "each time" not in "".join(network_line.describe_run_networks([tables]))
+    assert "each time" not in "".join(list_texts(network_line.describe_run_networks([tables])))
 
     old = replace(tables, routers=tables.routers.drop(columns="returned_packets"))
     assert predicted_load(cell_conditions.read_conditions(old)[0]).core == pytest.approx(
         once + 2 * 8 / 11
     )
-    assert "each time" in "".join(network_line.describe_run_networks([old]))
+    assert "each time" in "".join(list_texts(network_line.describe_run_networks([old])))
 
 
 def test_each_copy_of_a_multicast_counts_where_it_leaves_the_core():

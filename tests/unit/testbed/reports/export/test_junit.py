@@ -16,6 +16,7 @@ from testbed.progress import Progress
 from testbed.reports.export import junit
 from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import simulation
+from testbed.summary.notes import Note
 from testbed.verdicts.verdict import BOUND, Verdict
 
 BOUNDED = """
@@ -121,7 +122,9 @@ def test_bounds_do_not_judge_the_protocol_beside_a_program(tmp_path):
 
 def test_no_two_cases_have_the_same_name(tmp_path: Path) -> None:
     row = Verdict.of_row({"claim": BOUND, "part": "a", "verdict": "refuted", "reasons": ["no"]})
-    junit.write(tmp_path / "r.xml", Outcome(tmp_path, "mine", 1, {}, [], [row, row], notes=["why"]))
+    junit.write(
+        tmp_path / "r.xml", Outcome(tmp_path, "mine", 1, {}, [], [row, row], notes=[Note("why")])
+    )
     cases = ElementTree.parse(tmp_path / "r.xml").getroot()
     assert [case.get("name") for case in cases] == ["a", "a (2)"]
     assert cases[0][0].text.endswith("why")

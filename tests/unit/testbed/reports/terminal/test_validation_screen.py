@@ -17,6 +17,7 @@ from testbed.reports.terminal.console import Terminal
 from testbed.reports.terminal.outcome import Outcome
 from testbed.reports.terminal.text_tables import Column
 from testbed.reports.terminal.validation_screen import describe_unmet_assumptions
+from testbed.summary.notes import Note
 from testbed.summary.verdicts import wording
 from testbed.verdicts.verdict import (
     BOUND,
@@ -51,7 +52,7 @@ def screen(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch):
     def show(rows: list[Verdict], *notes: str) -> str:
         health = {"ok": True, "reasons": []}
         outcome = Outcome(Path("results"), "validation", 1, health, [], rows, brief=True)
-        replace(outcome, notes=notes, details=True).show()
+        replace(outcome, notes=[*map(Note, notes)], details=True).show()
         return capsys.readouterr().out
 
     return show

@@ -19,6 +19,7 @@ from testbed.records import run_directory, upgrade
 from testbed.records.tables import RunTables
 from testbed.runner import emulation, simulation
 from testbed.summary.conditions import network_line
+from testbed.summary.notes import list_texts
 
 pytestmark = pytest.mark.long
 
@@ -45,7 +46,8 @@ def test_the_horizon_grows_during_a_transfer(tmp_path: Path) -> None:
     tables = over_tcp(tmp_path, "wide_area", "nodes=2", "access=rate_mbit=1", "round_s=0.01")
     assert tables.deliveries["time_ns"].max() > 1e9  # the first horizon is 0.4 s
     assert (
-        network_line.describe_run_networks([tables])[-1] == "transport: a model of TCP with CUBIC"
+        list_texts(network_line.describe_run_networks([tables]))[-1]
+        == "transport: a model of TCP with CUBIC"
     )
 
 
@@ -54,7 +56,7 @@ def test_a_result_says_which_rows_went_over_tcp() -> None:
     cells = experiment.load("latency", settings=settings, protocols=["push"]).cells
     assert (
         "TCP only for push with 12 nodes"
-        in network_line.describe_cell_networks(map(asdict, cells))[-1]
+        in list_texts(network_line.describe_cell_networks(map(asdict, cells)))[-1]
     )
 
 

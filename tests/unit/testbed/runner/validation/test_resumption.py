@@ -299,7 +299,7 @@ def test_a_resumed_validation_notes_experiments_that_an_earlier_version_ran_twic
     ledger.write_text("\n".join([*lines, last, ""]))
     outcome = judged(tmp_path, seed=5, resume=True)
     assert ran == ["latency", "core_load"]
-    assert outcome.notes[0].startswith("core_load was run twice")
+    assert outcome.notes[0].text.startswith("core_load was run twice")
 
 
 def _interrupt(*_: Any) -> None:

@@ -111,7 +111,7 @@ def test_the_first_verdict_and_its_plot_wait_for_no_other_experiment_and_survive
         lambda rows, _: [replace(row, verdict=INCONCLUSIVE) for row in rows],
     )
     outcome = judged(tmp_path, settings=settings, resume=True)
-    assert 'early verdict "C1 holds in simulation": C1 is still open' in outcome.notes[0]
+    assert 'early verdict "C1 holds in simulation": C1 is still open' in outcome.notes[0].text
     assert hosts.log.count("+latency") == 1
 
 

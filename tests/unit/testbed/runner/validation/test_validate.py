@@ -219,7 +219,7 @@ def test_an_experiment_left_open_by_chance_runs_again_with_new_seeds(
         run_directory.load(path).runs["seed"] for path in tmp_path.glob("core_load/2*")
     )
     assert not {*first} & {*second}
-    assert outcome.notes[0].endswith("runs were added to: core_load")
+    assert outcome.notes[0].text.endswith("runs were added to: core_load")
 
 
 @pytest.mark.thorough
@@ -239,7 +239,7 @@ def test_simulations_get_a_second_look_too(tmp_path: Path) -> None:
         run_directory.load(path).runs["seed"] for path in tmp_path.glob("core_load/2*")
     )
     assert not {*first} & {*second}
-    assert outcome.notes[0].endswith("runs were added to: core_load")
+    assert outcome.notes[0].text.endswith("runs were added to: core_load")
 
 
 @pytest.mark.thorough
@@ -271,7 +271,7 @@ def test_an_experiment_that_was_late_beside_others_runs_again_alone(
         ["C23", "C14"], folder=tmp_path, progress=Progress(), settings=settings, seed=1
     )
     manifest = json.loads((outcome.run_dir / "manifest.json").read_text())
-    assert ran == ["at_scale"] and "at_scale was run twice" in outcome.notes[0]
+    assert ran == ["at_scale"] and "at_scale was run twice" in outcome.notes[0].text
     assert len(manifest["runs"]) == 2 and manifest["spoilt"]["at_scale"] not in manifest["runs"]
 
 

@@ -9,6 +9,7 @@ import pytest
 
 from testbed.records.tables import RunTables
 from testbed.summary.conditions.measured_loss import describe_measured_loss
+from testbed.summary.notes import list_texts
 
 COUNTED = {"links": "level 1 links", "configured": [0.2, 0.2], "dropped": 21, "offered": 100}
 
@@ -20,7 +21,9 @@ def describe(
     cell = {"protocol": "push", "topology": "two_subnets", "nodes": 4, "loss_ratio": loss_ratio}
     manifest["experiment"] = {"cells": [{"index": 0, "parameters": {"core": core}, **cell}]}
     runs = pd.DataFrame({"boot": range(len(boots)), "cell": 0, "round_s": 0.1, **cell})
-    return describe_measured_loss([RunTables(manifest, {}, runs, *[pd.DataFrame()] * 5)])
+    return list_texts(
+        describe_measured_loss([RunTables(manifest, {}, runs, *[pd.DataFrame()] * 5)])
+    )
 
 
 def make_boot(backend: str = "nftables", **entry: Any) -> dict[str, Any]:

@@ -16,6 +16,7 @@ from testbed.experiment.probes.path_ranges import (
     compute_path_range,
 )
 from testbed.summary.conditions import network_line
+from testbed.summary.notes import list_texts
 from tests import meshes
 from topologies import catalog, fat_tree, hierarchy, ring
 from topologies.formats import manifest_json
@@ -116,7 +117,7 @@ def test_the_line_says_where_the_loss_applies(topology, parameters, said):
         [cell | {"loss_ratio": parameters.pop("loss_ratio", 0.0), "parameters": parameters}]
     )[0]
     assert line.short.partition("; loss applies on the ")[2] == said
-    assert line.partition("; loss applies on the ")[2] == said
+    assert line.text.partition("; loss applies on the ")[2] == said
 
 
 LEVELS = "groups: 2 at the top level, 4 subnets"
@@ -149,7 +150,9 @@ def test_one_line_names_the_core_and_the_groups(topology, parameters, said):
     cell = {"topology": topology, "parameters": parameters, "loss_ratio": 0.0}
     cell["impairment_rule"] = rule_version.LATEST
     assert (
-        network_line.describe_cell_networks([{**cell, "nodes": 16}, {**cell, "nodes": 32}])[1:]
+        list_texts(
+            network_line.describe_cell_networks([{**cell, "nodes": 16}, {**cell, "nodes": 32}])
+        )[1:]
         == said
     )
 
@@ -157,9 +160,9 @@ def test_one_line_names_the_core_and_the_groups(topology, parameters, said):
 def test_each_core_of_a_network_is_named():
     texts = (manifest_json.to_text(catalog.build("star", core=core)) for core in ("r0", "r1"))
     cell = {"topology": "mine", "nodes": 16, "loss_ratio": 0.0, "parameters": {}}
-    assert network_line.describe_cell_networks([{**cell, "network": text} for text in texts])[
-        1:
-    ] == [
+    assert list_texts(
+        network_line.describe_cell_networks([{**cell, "network": text} for text in texts])
+    )[1:] == [
         "mine: core router r0; groups: the 4 subnets",
         "mine: core router r1; groups: the 4 subnets",
     ]
@@ -168,15 +171,15 @@ def test_each_core_of_a_network_is_named():
 def test_the_named_core_of_an_older_result_includes_its_local_traffic():
     cell = {"topology": "mine", "nodes": 16, "loss_ratio": 0.0, "parameters": {}}
     cell["network"] = manifest_json.to_text(catalog.build("star", core="r1"))
-    lines = network_line.describe_cell_networks([{**cell, "has_old_core_rule": True}])
+    lines = list_texts(network_line.describe_cell_networks([{**cell, "has_old_core_rule": True}]))
     assert "including traffic within its subnets" in " ".join(lines)
 
 
 def reentry_lines(graph, *core):
     chosen = replace(graph, core_routers=core, chosen_core=frozenset(core))
     cell = {"topology": "mine", "nodes": graph.nodes, "loss_ratio": 0.0, "parameters": {}}
-    return network_line.describe_cell_networks(
-        [{**cell, "network": manifest_json.to_text(chosen)}]
+    return list_texts(
+        network_line.describe_cell_networks([{**cell, "network": manifest_json.to_text(chosen)}])
     )[2:]
 
 
