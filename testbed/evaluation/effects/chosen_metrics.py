@@ -5,7 +5,6 @@ overview and the CSV file show the same metrics.
 """
 
 import math
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
@@ -155,11 +154,14 @@ def add_unit(figure: Figure) -> Figure:
     if traits(figure.metric).is_share:
         return replace(figure, head=f"{figure.head} (0..1)")
     noun, _, divisor = unit.partition(" per ")
-    lacking = unit if divisor and not re.search(" per | a ", figure.head) else noun
+    has_divisor = bool({"per", "a"} & {*figure.head.split()})
+    lacking = unit if divisor and not has_divisor else noun
     is_stated = lacking.split()[-1] in figure.head.split() or figure.factor != 1
     is_stated |= "/s" in figure.head
     head = figure.head if is_stated else f"{figure.head} ({lacking})"
-    in_sentence = unit.replace(noun, re.sub(r"(?<!ie)s$", "{s}", noun), 1)
+    if noun.endswith("s") and not noun.endswith("ies"):
+        noun = noun.removesuffix("s") + "{s}"
+    in_sentence = f"{noun} per {divisor}" if divisor else noun
     return replace(figure, head=head, unit=figure.unit or in_sentence)
 
 

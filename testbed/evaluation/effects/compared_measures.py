@@ -188,10 +188,17 @@ class Measure:
         return high > (low if self.kind == COVERAGE else (1 + ALIKE) * low)
 
     def amounts(
-        self, rows: Sequence[Row], joint: str = "", *, unit: bool = True, apart: bool = True
+        self,
+        rows: Sequence[Row],
+        joint: str = "",
+        *,
+        unit: bool = True,
+        apart: bool = True,
+        above: str = ">",
     ) -> str:
         """Formats the means of rows, joined by `joint`, such as " to ". `unit` appends their unit.
-        With `apart`, means that would look equal get more digits."""
+        With `apart`, means that would look equal get more digits. `above` precedes a lower
+        bound."""
         if self.kind == COVERAGE:
             return joint.join(f"{figures.part_of(self.value(row), 100)}%" for row in rows)
         known = [at for at, row in enumerate(rows) if not self.obstacle(row)]
@@ -201,7 +208,9 @@ class Measure:
         has_total = equal_terms.mixes_costs(self.figure.metric, rows)
         for at, number in zip(known, numbers, strict=True):
             is_partial = has_total and equal_terms.describe_count_end(self.figure.metric, rows[at])
-            texts[at] = f">{number}" if is_partial or self.is_lower_bound(rows[at]) else number
+            texts[at] = (
+                f"{above}{number}" if is_partial or self.is_lower_bound(rows[at]) else number
+            )
         if unit:
             end, own = known[-1] + 1, [rows[at] for at in known]
             counted = "" if self.mixes_counts(own) else self.figure.counted(own)  # see the caveats

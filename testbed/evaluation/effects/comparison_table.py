@@ -73,7 +73,7 @@ class Table:
         if not chosen_metrics.list_available_metrics(rows):
             return self.lines
         rows = chosen_metrics.clear_chosen_metrics(rows)
-        return make_table(rows, self.swept, self.kind, is_paired=self.is_paired).lines
+        return make_comparison_table(rows, self.swept, self.kind, is_paired=self.is_paired).lines
 
     @cached_property
     def cheapest(self) -> cheapest_cell.Cheapest | None:
@@ -99,7 +99,7 @@ class Table:
         return sum(not measure.applies(cell.row) for measure in self.measures)
 
 
-def make_table(
+def make_comparison_table(
     rows: Sequence[Row], swept: Sequence[str] = (), kind: str = "", *, is_paired: bool = False
 ) -> Table:
     """Chooses the measures for some rows, and tests all comparisons. At least one row must have a

@@ -28,7 +28,7 @@ from testbed.errors import UsageError
 from testbed.evaluation.effects import chosen_metrics, compared_measures
 from testbed.evaluation.effects.comparability import ALIKE, Mismatch, find_mismatches
 from testbed.evaluation.effects.compared_measures import CLEAR, COVERAGE, UNTESTED
-from testbed.evaluation.effects.comparison_table import Table, make_table
+from testbed.evaluation.effects.comparison_table import Table, make_comparison_table
 from testbed.evaluation.effects.group_pairs import (
     Pair,
     Pairing,
@@ -254,7 +254,7 @@ def _make_pair_table(
             [cell_row.merge(row, {"settings": {**row["settings"], "run": label}}) for row in side]
             for side, label in zip((firsts, seconds), labels, strict=True)
         )
-    table = make_table([*firsts, *seconds], is_paired=True)
+    table = make_comparison_table([*firsts, *seconds], is_paired=True)
     pair_by_row = {id(row): pair for row, pair in zip(firsts, pairs, strict=True)}
     tests = {}
     for line in table.lines:

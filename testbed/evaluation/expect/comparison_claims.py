@@ -87,16 +87,16 @@ def evaluate_comparisons(
         kinds = run_kinds.select_kinds_with_metric(rows, _find_entry(rows, name)["metric"])
         for kind, own in kinds.items():
             pairs = [*_make_pairs(Grid(own, swept), name)]
-            judged = [
-                _judge_protocol(alike, len(pairs), kind if len(kinds) > 1 else "")
+            results = [
+                _evaluate_protocol(alike, len(pairs), kind if len(kinds) > 1 else "")
                 for alike in group_by(pairs, lambda pair: pair.cells[0].row["protocol"])
             ]
             # More repeats go to all protocols, so one command serves all that lack runs.
             repeats = max(
-                (each.settings.get("repeats", 0) for _, each in judged if each), default=0
+                (each.settings.get("repeats", 0) for _, each in results if each), default=0
             )
             recorded = max(row.get("recorded_runs", 0) for row in own)
-            for verdict, change in judged:
+            for verdict, change in results:
                 is_more_runs = change and change.settings.keys() == {"repeats"} and not change.claim
                 change = Change("Add runs", {"repeats": repeats}) if is_more_runs else change
                 change = change and remedy_text.exceed_recorded_runs(change, recorded)
@@ -268,46 +268,18 @@ def _select_clear_pairs(
     ]
 
 
-def _judge_protocol(pairs: Sequence[_Pair], among: int, kind: str) -> tuple[Verdict, Change | None]:
+def _evaluate_protocol(
+    pairs: Sequence[_Pair], among: int, kind: str
+) -> tuple[Verdict, Change | None]:
     """Returns the verdict on one protocol's comparisons with the baseline, and the change that
     would decide it. `among` counts the pairs of all protocols; `kind` names the kind of run."""
-    cells = [*{id(cell.row): cell for pair in pairs for cell in pair.cells}.values()]
-    first, bound = pairs[0].cells[0], Bound(**cells[0].entry["claim"])
+    bound = Bound(**pairs[0].cells[0].entry["claim"])
     [(_, factor)] = list_limits(bound)
-    test = ratio_tests.join_tests([pair.test for pair in pairs], among)
     held, refuting, failing = _split_pairs(pairs, among)
-    blocked = [pair for pair in failing if pair.obstacle]
-    sign = 1 if bound.most is not None else -1
-    worst = blocked[0] if blocked else _find_worst_pair(failing or pairs, sign)
+    worst = _find_worst_pair(failing or pairs, bound)
     obstacle = worst.obstacle
-    name = " ".join(filter(None, [first.row["protocol"], kind]))
-    sizes = sorted({pair.cells[0].row["nodes"] for pair in pairs})
     notes = [*worst.notes, *_describe_coverages([worst] if failing else pairs, bound.metric)]
-    runs = sum(cell.row["runs"] for cell in cells)
-    if added := sum(cell.row.get("recorded_runs", cell.row["runs"]) for cell in cells) - runs:
-        notes.append(planned_runs.describe_omission(added))
-    finding = Finding(
-        claim=BOUND,
-        part=first.entry["bound"],
-        statement=f"{bound}, on average",
-        source="the experiment",
-        expected="supported",
-        conditions={"protocol": first.row["protocol"], "sizes": sizes},
-        predicted=factor,
-        measured=None if obstacle else worst.ratio,
-        unit="times the baseline",
-        margin=Interval(-math.inf, factor) if sign > 0 else Interval(factor, math.inf),
-        p_support=test.p_support,
-        p_refute=test.p_refute,
-        blocks=(obstacle.reason,) if obstacle else (),
-        notes=tuple(notes),
-        runs=runs,
-        voided=sum(cell.row["voided"] for cell in cells),
-        evidence=first.entry["evidence"],
-        clock=first.entry["clock"],
-        details=tuple(series_obstacles.describe_cell(cell, name) for cell in cells),
-    )
-    [verdict] = decide([finding], {})
+    [verdict] = decide([_make_finding(pairs, worst, among, kind, notes)], {})
     reasons = [f"it holds {_name_pairs(held)}"] if held and failing else []
     if obstacle:
         return replace(verdict, reasons=(obstacle.reason, *reasons)), obstacle.remedy
@@ -323,9 +295,52 @@ def _judge_protocol(pairs: Sequence[_Pair], among: int, kind: str) -> tuple[Verd
     if failing or len(pairs) == 1:
         shown = _describe_ratio(worst.ratio.value, Interval(low, high), factor, worst.where)
     else:
-        shown = _describe_range(pairs, factor, sizes)
+        shown = _describe_range(pairs, factor, _list_sizes(pairs))
     verdict = replace(verdict, low=low, high=high, level=level, shown=shown, more_runs=0)
     return replace(verdict, reasons=tuple(reasons), refutation=shown if refuting else ""), change
+
+
+def _make_finding(
+    pairs: Sequence[_Pair], worst: _Pair, among: int, kind: str, notes: Sequence[str]
+) -> Finding:
+    """Joins the tests of one protocol's pairs. The `worst` pair gives the measured ratio."""
+    cells = [*{id(cell.row): cell for pair in pairs for cell in pair.cells}.values()]
+    first, bound = cells[0], Bound(**cells[0].entry["claim"])
+    [(_, factor)] = list_limits(bound)
+    test = ratio_tests.join_tests([pair.test for pair in pairs], among)
+    obstacle, sizes = worst.obstacle, _list_sizes(pairs)
+    name = " ".join(filter(None, [first.row["protocol"], kind]))
+    runs = sum(cell.row["runs"] for cell in cells)
+    recorded_runs = sum(cell.row.get("recorded_runs", cell.row["runs"]) for cell in cells)
+    if recorded_runs != runs:
+        notes = [*notes, planned_runs.describe_omission(recorded_runs - runs)]
+    return Finding(
+        claim=BOUND,
+        part=first.entry["bound"],
+        statement=f"{bound}, on average",
+        source="the experiment",
+        expected="supported",
+        conditions={"protocol": first.row["protocol"], "sizes": sizes},
+        predicted=factor,
+        measured=None if obstacle else worst.ratio,
+        unit="times the baseline",
+        margin=Interval(-math.inf, factor)
+        if bound.most is not None
+        else Interval(factor, math.inf),
+        p_support=test.p_support,
+        p_refute=test.p_refute,
+        blocks=(obstacle.reason,) if obstacle else (),
+        notes=tuple(notes),
+        runs=runs,
+        voided=sum(cell.row["voided"] for cell in cells),
+        evidence=first.entry["evidence"],
+        clock=first.entry["clock"],
+        details=tuple(series_obstacles.describe_cell(cell, name) for cell in cells),
+    )
+
+
+def _list_sizes(pairs: Sequence[_Pair]) -> list[int]:
+    return sorted({pair.cells[0].row["nodes"] for pair in pairs})
 
 
 def _split_pairs(
@@ -340,9 +355,13 @@ def _split_pairs(
     return held, refuting, refuting or [pair for pair in pairs if pair not in held]
 
 
-def _find_worst_pair(pairs: Sequence[_Pair], sign: int) -> _Pair:
-    """Returns the pair with the highest ratio, or with the lowest if `sign` is -1. A pair without a
-    ratio counts as 0."""
+def _find_worst_pair(pairs: Sequence[_Pair], bound: Bound) -> _Pair:
+    """Returns the first pair that could not be tested, or else the one whose ratio is the least
+    favourable to the claim."""
+    for pair in pairs:
+        if pair.obstacle:
+            return pair
+    sign = 1 if bound.most is not None else -1
     return max(pairs, key=lambda pair: sign * pair.ratio.value if pair.ratio else 0)
 
 

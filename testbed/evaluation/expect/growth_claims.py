@@ -44,7 +44,7 @@ def evaluate_growth_rates(
                 cells = [
                     Evidence(r, _find_entry(r, law), f"with {r['nodes']:,} hosts") for r in series
                 ]
-                verdicts.append(_judge_series(cells, name, settings, advise))
+                verdicts.append(_evaluate_series(cells, name, settings, advise))
     return verdicts
 
 
@@ -89,7 +89,7 @@ def _name_series(settings: Mapping[str, Any], kind: str) -> Iterator[str]:
         yield kind
 
 
-def _judge_series(
+def _evaluate_series(
     cells: Sequence[Evidence], name: str, settings: Mapping[str, Any], advise: Advise
 ) -> Verdict:
     rows, entries = [cell.row for cell in cells], [cell.entry for cell in cells]
@@ -102,7 +102,6 @@ def _judge_series(
     decision, factor, uncertain = growth_tests.Decision(growth_tests.OPEN), 0.0, list[int]()
     if not obstacle:
         decision, factor, uncertain = _test_means(means, law, tested)
-    has_misses = traits(metric).kind == "time" and any(figures.hosts("missed", r) for r in rows)
     runs = sum(row["runs"] for row in rows)
     finding = Finding(
         claim=BOUND,
@@ -118,7 +117,7 @@ def _judge_series(
         blocks=(obstacle.reason,) if obstacle else (),
         doubts=tuple(doubts),
         refutation=_describe_refutation(means, decision, doubts),
-        notes=("missed hosts are excluded",) if has_misses and not obstacle else (),
+        notes=() if obstacle else _note_missed_hosts(metric, rows),
         runs=runs,
         voided=sum(row["voided"] for row in rows),
         evidence=entries[0]["evidence"],
@@ -137,15 +136,15 @@ def _judge_series(
         reasons, change = doubts, series_obstacles.join_remedies(cells)
     elif factor:
         reasons = [decision.reason, f"about {verdict.needed_runs:,} runs in all may decide"]
-        fewest = min(row["runs"] for row in rows if row["nodes"] in uncertain)
-        repeats = more_runs_advice.RESERVE * factor * fewest
-        change = Change("Add runs", {"repeats": math.ceil(repeats)})
-        if growth_laws.complete_sizes(means, law) != [*means]:
-            settings = {**_add_sizes(rows, law).settings, **change.settings}
-            change = Change("Add sizes and runs", settings)
+        change = _add_runs(rows, law, factor, uncertain)
     else:
         reasons, change = [decision.reason], _add_sizes(rows, law)
     return replace(verdict, reasons=tuple(reasons), remedy=advise(change, rows) if change else "")
+
+
+def _note_missed_hosts(metric: str, rows: Sequence[Row]) -> tuple[str, ...]:
+    has_misses = any(figures.hosts("missed", row) for row in rows)
+    return ("missed hosts are excluded",) if has_misses and traits(metric).kind == "time" else ()
 
 
 def _test_means(
@@ -218,6 +217,17 @@ def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Flaw]:
     for obstacle in series_obstacles.find_too_few_runs(cells):
         if obstacle.remedy and "concurrent" in obstacle.remedy.settings:  # more runs would not help
             yield obstacle
+
+
+def _add_runs(rows: Sequence[Row], law: str, factor: float, uncertain: Sequence[int]) -> Change:
+    """Returns the change that multiplies the runs of the `uncertain` sizes by `factor`, and adds
+    any sizes that the growth rate still needs."""
+    fewest = min(row["runs"] for row in rows if row["nodes"] in uncertain)
+    settings = {"repeats": math.ceil(more_runs_advice.RESERVE * factor * fewest)}
+    sizes = [row["nodes"] for row in rows]
+    if growth_laws.complete_sizes(sizes, law) == sizes:
+        return Change("Add runs", settings)
+    return Change("Add sizes and runs", {**_add_sizes(rows, law).settings, **settings})
 
 
 def _add_sizes(rows: Sequence[Row], law: str) -> Change:

@@ -37,7 +37,6 @@ COMMON_OPTIONS = ("fan_out", "replacement", "retention")
 _GRAPHS = ("network", "overlay")
 """Their values are digests, which change with the size, the loss and the topology's parameters."""
 OF_RUN = {each.name for each in fields(RunSettings)}
-_PARTIAL_LOSSES = ("added loss", "loss per link")
 SELF_EXPLAINING = ("topology", "timing", "faults")
 _NUMERIC_FIELD = re.compile(r"(\w+)=(\d+(?:\.\d+)?)(?=[ ,;]|$)")
 
@@ -290,18 +289,29 @@ def format_value(value: Any) -> str:
 
 
 def name_loss(rows: Sequence[Row]) -> str:
-    """Returns the noun for `loss_ratio` in these rows, such as "loss" or "added loss". Links and
-    faults may lose packets of their own."""
-    is_added = any(
+    """Returns the noun for `loss_ratio` in these rows, such as "loss" or "added loss"."""
+    noun = "added loss" if _has_other_loss(rows) else "loss"
+    if _is_loss_per_link(rows):
+        noun = "loss per link"
+    return f"initial {noun}" if _is_loss_initial(rows) else noun
+
+
+def _has_other_loss(rows: Sequence[Row]) -> bool:
+    """Returns whether links or faults lose packets in addition to `loss_ratio`."""
+    return any(
         row.get("other_losses")
         or any(abs(end - row["loss_ratio"]) > 1e-9 for end in row.get("path_loss") or ())
         for row in rows
     )
-    noun = "added loss" if is_added else "loss"
+
+
+def _is_loss_per_link(rows: Sequence[Row]) -> bool:
     is_per_link = all(row.get("parameters", {}).get("loss") == "per_link" for row in rows)
-    if is_per_link and any(row["loss_ratio"] for row in rows):
-        noun = "loss per link"
-    return f"initial {noun}" if any(row.get("loss_is_initial") for row in rows) else noun
+    return is_per_link and any(row["loss_ratio"] for row in rows)
+
+
+def _is_loss_initial(rows: Sequence[Row]) -> bool:
+    return any(row.get("loss_is_initial") for row in rows)
 
 
 def describe_loss(rows: Sequence[Row]) -> str:
@@ -328,8 +338,10 @@ def describe_path_loss(rows: Sequence[Row]) -> str:
     is_lossy = ratio or all(map(_has_lossy_links, rows))
     if others or not is_lossy or all(math.isclose(end, 100 * ratio) for end in ends):
         return ""
-    shares = dict.fromkeys(f"{end:.3g}%" for end in (min(ends), max(ends)))
-    return f"({' to '.join(shares)} between hosts)" if name_loss(rows) in _PARTIAL_LOSSES else ""
+    if _is_loss_initial(rows) or not (_has_other_loss(rows) or _is_loss_per_link(rows)):
+        return ""
+    percentages = dict.fromkeys(f"{end:.3g}%" for end in (min(ends), max(ends)))
+    return f"({' to '.join(percentages)} between hosts)"
 
 
 def _has_lossy_links(row: Row) -> bool:

@@ -1,7 +1,6 @@
 """The result of a command: verdicts, a summary, the health of the runs, and the run directory."""
 
 import math
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -291,7 +290,8 @@ def _reword_part_name(row: Verdict) -> Verdict:
     """Replaces "form" in the name of a part by what it judges: how a figure grows with the number
     of hosts, or else whether it follows the claim's formula."""
     words = "growth with N" if len(row.conditions.get("sizes", ())) > 1 else "formula"
-    return replace(row, part=re.sub(r"\bform$", words, row.part))
+    *prefix, last = row.part.split(" ")
+    return replace(row, part=" ".join([*prefix, words])) if last == "form" else row
 
 
 def _drop_repeated_checks(rows: Sequence[Verdict]) -> list[Verdict]:

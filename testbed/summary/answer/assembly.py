@@ -9,7 +9,7 @@ from functools import partial
 
 from testbed.evaluation.effects.axes import RIVALS
 from testbed.evaluation.effects.comparison_table import Table
-from testbed.evaluation.entry import Evaluation
+from testbed.evaluation.evaluation import Evaluation
 from testbed.evaluation.expect import user_claims
 from testbed.evaluation.rows import figures
 from testbed.evaluation.rows.cell_row import Row

@@ -42,12 +42,11 @@ def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
         ):
             mean = measure.figure.mean(row)
             number, interval = result_words.format_with_interval(mean)
-            amount = measure.amounts([row])
+            above = "at least " if equal_terms.omits_delay(name, row) else ">"
+            amount = measure.amounts([row], above=above)
             if interval:
                 amount = amount.replace(figures.number(mean.value), number, 1) + interval
             amount = f"about {amount}" if mean.is_rough else amount
-            if equal_terms.omits_delay(name, row):
-                amount = amount.replace(">", "at least ", 1)
             omission = describe_omission(measure, row)
             subject = f"{name} of all deliveries" if name in PERCENTILES else f"the mean of {name}"
             yield f"{subject} was {amount}" + (f", which {omission}" if omission else "")

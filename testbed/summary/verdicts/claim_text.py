@@ -1,4 +1,4 @@
-"""Words a user's claim in full, with everything that the testbed has added to it.
+"""Describes a user's claim in full, with the terms that the testbed has added to it.
 
 The plots and JUnit take their words from `word_claim`. So do the screen and the page, except that
 they print a threshold as an inequality, with `format_threshold`.
@@ -11,7 +11,7 @@ they print a threshold as an inequality, with `format_threshold`.
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
@@ -25,20 +25,64 @@ from testbed.summary.verdicts import wording
 from testbed.verdicts.bounds.claim_scope import FROM_SENDERS, SATURATED
 from testbed.verdicts.verdict import Verdict
 
-_HEADS = {
-    "traffic": "messages per host",
-    "traffic_to_last": "messages per host",
-    "reached_all": "all hosts reached",
-    **{name: name for name in PERCENTILES},
-    **{f"seconds_to_p{percent}": f"ms to {percent}%" for percent in (50, 95, 99)},  # of one run
-    **{
-        metric: f"packets per round {figures.figure(metric).head}"
-        for metric in figures.BUSIEST.values()
-    },
+
+class _Quantity(NamedTuple):
+    """The words for a metric that reads well after a number, as in "at most 10 rounds to all"."""
+
+    unit: str
+    """`{s}` ends a plural."""
+    rest: str = ""
+    statistic: str = ""
+    """A word that precedes the number, such as "median"."""
+
+    def format(self, amount: str = "", *, unit: str = "", is_one: bool = False) -> str:
+        """Returns the name, with the `amount` in it if there is one. `unit` replaces its own."""
+        unit = unit or self.unit.format(s="" if is_one else "s")
+        return " ".join(filter(None, [self.statistic, amount, unit, self.rest]))
+
+
+_SECONDS = "second{s}"
+_UNITS_BY_PREFIX = {
+    "rounds": "round{s}",
+    "seconds": _SECONDS,
+    "hosts": "host{s}",
+    "core_packets": "core packet{s}",
+    "core_bytes": "core byte{s}",
 }
-"""The metrics whose column has a head that says too little in a sentence."""
-_COUNTED = re.compile(r"(rounds|hosts|messages|packets|core packets|core bytes|core Mbit/s)\b")
-"""Heads that read well after a number."""
+"""The name of a metric with such a prefix continues with the `rest` of its quantity."""
+_QUANTITIES = {
+    "traffic": _Quantity("message{s}", "per host"),
+    "traffic_to_last": _Quantity("message{s}", "per host"),
+    "added_core_packets": _Quantity("core packet{s}", "per multicast"),
+    "core_mbit_per_second": _Quantity("core Mbit/s"),
+    figures.BUSIEST["router"]: _Quantity("packet{s}", "per round at busiest router"),
+    figures.BUSIEST["link"]: _Quantity("packet{s}", "per round on busiest link"),
+    "rounds_second_half": _Quantity("round{s}", "from half to all"),
+    "t_last": _Quantity("round{s}", "to last"),
+    "seconds_to_arrival": _Quantity(_SECONDS, "to arrival", "mean"),
+    "seconds_to_last": _Quantity(_SECONDS, "to last", "mean"),
+    "median_to_last": _Quantity(_SECONDS, "to last", "median"),
+    "longest_to_last": _Quantity(_SECONDS, "to last", "max"),
+    **{f"seconds_to_p{percent}": _Quantity(_SECONDS, f"to {percent}%") for percent in (50, 95, 99)},
+}
+"""The quantities that do not follow from the name of their metric."""
+_NAMES_IN_SECONDS = {
+    "max_stable_latency": "max stable seconds",
+    "median_stable_latency": "median stable seconds",
+    "max_stable_lateness": "lateness in max seconds",
+    "median_stable_lateness": "lateness in median seconds",
+}
+"""The other times whose columns are in milliseconds, although claims are in seconds."""
+_NAMES = {"reached_all": "all hosts reached", **{name: name for name in PERCENTILES}}
+"""The other metrics whose column heading does not suit a sentence."""
+_GROWTH_SUBJECTS = {
+    **{name: figures.name_metric(name) for name in ("traffic", "traffic_to_last", "reached_all")},
+    **{name: f"{name} seconds" for name in PERCENTILES},
+    **{f"seconds_to_p{percent}": f"mean seconds to {percent}%" for percent in (50, 95, 99)},
+}
+"""The metrics that have another name before a growth rate."""
+_STATISTICS = ("t_ave", "max_stable_latency", "median_stable_latency")
+"""The other metrics that are named after a statistic, which "mean" must not precede."""
 _SYMBOLS = {"at least": ">=", "over": ">", "at most": "<=", "under": "<", "=": "="}
 _OF_PERCENTILE = "over all deliveries"
 _COMPARATIVES = {"under": "below", "over": "above"}
@@ -75,9 +119,9 @@ def format_threshold(scopes: Sequence[Mapping[str, Any]]) -> str:
     terms = [*_name_cells(bound.cells, "for"), *_list_terms(bound, scopes)]
     if limits_share_of_runs(bound):
         return ", ".join([_describe_share_of_runs(replace(bound, cells="")), *terms])
-    subject, unit = re.sub(r"\bms\b", "seconds", _name_metric(bound)), ""
-    is_share = traits(bound.metric).is_share
-    if not (is_share or _COUNTED.match(subject) or "seconds" in subject.split()):
+    quantity, is_share = _find_quantity(bound), traits(bound.metric).is_share
+    subject, unit = _name_metric(bound), ""
+    if not (is_share or quantity or bound.metric in _NAMES_IN_SECONDS):
         subject = _name_without_unit(bound)
         unit = "" if _includes_unit(subject, bound.metric) else _name_unit(bound.metric)
     limits = []
@@ -89,11 +133,17 @@ def format_threshold(scopes: Sequence[Mapping[str, Any]]) -> str:
         terms.insert(0, f"in {_format_percent(bound.share)} of the runs")
     elif bound.metric in PERCENTILES:
         terms.insert(0, _OF_PERCENTILE)
-    elif subject.startswith(("mean ", "median ", "max ", "most ", "on ")):
+    elif _is_named_after_statistic(bound):
         terms.insert(0, "on average")
     else:
         subject = f"mean {subject}"
     return ", ".join([f"{subject} {inequality}", *terms])
+
+
+def _is_named_after_statistic(bound: Bound) -> bool:
+    if quantity := _find_quantity(bound):
+        return bool(quantity.statistic)
+    return bound.metric in _STATISTICS or bound.metric.startswith("most_")
 
 
 def limits_share_of_runs(bound: Bound) -> bool:
@@ -104,15 +154,10 @@ def limits_share_of_runs(bound: Bound) -> bool:
 
 def _list_terms(bound: Bound, scopes: Sequence[Mapping[str, Any]]) -> Iterator[str]:
     """Yields phrases on the hosts that were counted, the time window and the length of a round."""
-    periods = dict.fromkeys(scope.get("load_period", "") for scope in scopes)
-    for key in ("counted_hosts", "window"):
-        texts = dict.fromkeys(scope.get(key, "") for scope in scopes)
-        some = " in some cells" if len(texts) > 1 and key == "window" else ""
-        if key == "window" and all(periods):
-            yield f"measured {' or '.join(periods)}"
-        elif any(texts):
-            shown = ("in the steady state" if text == SATURATED else text for text in texts if text)
-            yield " or ".join(shown) + some
+    if hosts := _list_distinct(scopes, "counted_hosts"):
+        yield " or ".join(hosts)
+    if window := _describe_window(scopes):
+        yield window
     counts = {n for scope in scopes for n in scope.get("partitioned_hosts") or [0]}
     if most := max(counts):
         amount = f"up to {most:,}" if len(counts) > 1 else f"{most:,}"
@@ -126,9 +171,23 @@ def _list_terms(bound: Bound, scopes: Sequence[Mapping[str, Any]]) -> Iterator[s
         yield f"with rounds of {_format_range([f'{each:.3g}' for each in rounds])} s"
 
 
+def _describe_window(scopes: Sequence[Mapping[str, Any]]) -> str:
+    """Says during which part of the runs the metric was measured; "" if that needs no mention."""
+    if all(scope.get("load_period") for scope in scopes):
+        return f"measured {' or '.join(_list_distinct(scopes, 'load_period'))}"
+    windows = _list_distinct(scopes, "window")
+    text = " or ".join("in the steady state" if each == SATURATED else each for each in windows)
+    is_uniform = len({scope.get("window", "") for scope in scopes}) == 1
+    return f"{text} in some cells" if text and not is_uniform else text
+
+
+def _list_distinct(scopes: Sequence[Mapping[str, Any]], key: str) -> list[str]:
+    return [*dict.fromkeys(scope[key] for scope in scopes if scope.get(key))]
+
+
 def _describe_numeric_bound(bound: Bound) -> str:
     limits = list_limits(bound)
-    head = _name_metric(bound)
+    quantity = _find_quantity(bound)
     is_share = traits(bound.metric).is_share
     numbers = []
     for word, limit in limits:
@@ -136,13 +195,12 @@ def _describe_numeric_bound(bound: Bound) -> str:
         numbers.append(f"{'exactly' if word == '=' else word} {bound.formula or number}")
     amount = " and ".join(numbers) or "any number of"  # JSON cannot store an infinite limit
     if is_share:
-        text = f"{head} {amount}"
-    elif time := re.fullmatch(r"(mean |median |max )?(?:ms|seconds) (to .+)", head):
-        text = f"{time[1] or ''}{amount} s {time[2]}"
-    elif _COUNTED.match(head):
-        is_one = limits and limits[-1][1] == 1 and not bound.formula
-        singular = re.sub(r"(?<!/)s\b", "", head, count=1)
-        text = f"{amount} {singular if is_one else head}"
+        text = f"{_name_metric(bound)} {amount}"
+    elif quantity and quantity.unit == _SECONDS:
+        text = quantity.format(amount, unit="s")
+    elif quantity:
+        is_one = bool(limits) and limits[-1][1] == 1 and not bound.formula
+        text = quantity.format(amount, is_one=is_one)
     else:
         head, unit = _name_without_unit(bound), _name_unit(bound.metric)
         has_unit = _includes_unit(head, bound.metric)
@@ -160,23 +218,41 @@ def _describe_share_of_runs(bound: Bound) -> str:
 def _describe_comparison(bound: Bound) -> str:
     [(relation, factor)] = list_limits(bound)
     subject = _name_subject(bound)
-    is_plural = _COUNTED.match(subject) or subject.startswith(("seconds", "kB"))
+    quantity = _find_quantity(bound)
+    is_plural = not quantity.statistic if quantity else bound.metric == "sent_bytes"
     amount = _COMPARATIVES.get(relation, relation) + ("" if factor == 1 else f" {factor:g} times")
     baseline = " ".join(_name_cells(bound.baseline, "of"))
     return f"{subject}: {amount} {'those' if is_plural else 'that'} {baseline}"
 
 
 def _name_subject(bound: Bound) -> str:
-    """Names the metric and the cells that a claimed law or comparison is about, without a unit."""
-    head = _name_metric(bound)
-    if bound.grows and bound.metric in _HEADS and bound.metric not in figures.BUSIEST.values():
-        head = figures.figure(bound.metric).head
-    return " ".join([re.sub(r"\bms\b", "seconds", head), *_name_cells(bound.cells, "of")])
+    """Names the metric and the cells that a growth rate or a comparison is about."""
+    name = _name_metric(bound)
+    if bound.grows:
+        name = _GROWTH_SUBJECTS.get(bound.metric, name)
+    return " ".join([name, *_name_cells(bound.cells, "of")])
+
+
+def _find_quantity(bound: Bound) -> _Quantity | None:
+    """Returns the words for a time or a count; None if the metric cannot follow a number."""
+    quantity = _QUANTITIES.get(bound.metric)
+    for prefix, unit in _UNITS_BY_PREFIX.items():
+        if quantity is None and bound.metric.startswith(f"{prefix}_"):
+            quantity = _Quantity(unit, figures.name_metric(bound.metric.removeprefix(f"{prefix}_")))
+    if bound.metric == "core_bytes_per_second":  # its heading is "B/s at core"
+        return None
+    if quantity and bound.hosts:
+        rest = f"{quantity.rest} {_format_percent(bound.hosts)} of the hosts"
+        return quantity._replace(rest=rest)
+    return quantity
 
 
 def _name_metric(bound: Bound) -> str:
-    head = _HEADS.get(bound.metric) or figures.figure(bound.metric).head
-    return f"{head} {_format_percent(bound.hosts)} of the hosts" if bound.hosts else head
+    """Returns the metric in words. A time is in seconds, even if its column has milliseconds."""
+    if quantity := _find_quantity(bound):
+        return quantity.format()
+    names = _NAMES | _NAMES_IN_SECONDS
+    return names.get(bound.metric) or figures.figure(bound.metric).head
 
 
 def _name_without_unit(bound: Bound) -> str:

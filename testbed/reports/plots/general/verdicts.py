@@ -12,7 +12,7 @@ from testbed.analysis.queries import cell_choice
 from testbed.analysis.queries.conditions import Conditions
 from testbed.evaluation.effects import cheapest_cell, row_results
 from testbed.evaluation.effects.axes import Grid, group_by
-from testbed.evaluation.entry import Evaluation
+from testbed.evaluation.evaluation import Evaluation
 from testbed.evaluation.rows import cell_row, figures, run_kinds
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect.bound import Bound, set_limit

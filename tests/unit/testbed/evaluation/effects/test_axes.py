@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.evaluation.effects.comparison_table import make_table
+from testbed.evaluation.effects.comparison_table import make_comparison_table
 from testbed.evaluation.rows import cell_summary, figures
 from testbed.summary.answer import assembly, headline
 from testbed.summary.answer.effect_words import format_factor
@@ -148,7 +148,7 @@ def test_a_cost_that_was_cut_short_takes_no_other_comparison_away() -> None:
         "a against b": ["3 vs 3, alike", ">9 vs 4, no test"],
         "c against b": ["3 vs 3, alike", "8 vs 4, 2 times"],
     }
-    said = assembly.make_pair_answer(make_table(rows[:2], is_paired=True)).effects
+    said = assembly.make_pair_answer(make_comparison_table(rows[:2], is_paired=True)).effects
     assert said[-1]["text"] == "4 vs >9, no test"
 
 
