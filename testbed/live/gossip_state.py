@@ -17,6 +17,7 @@ from testbed.errors import UsageError
 from testbed.experiment import fresh_imports
 from testbed.experiment.probes import agent_imports
 from testbed.experiment.programs import catalog
+from testbed.experiment.settings import RunSettings
 from testbed.experiment.sources import check_no_passwords
 from testbed.live import gossip_settings, notices
 from testbed.live.impairments import Direction
@@ -26,11 +27,12 @@ from testbed.live.network_state import NetworkState
 from testbed.live.run_controller import RunController
 from testbed.live.saving.description import Describer
 from testbed.live.saving.measuring import Measurer
-from testbed.live.spread import STALL_ROUNDS, Rumor, Spread, get_rumor
+from testbed.live.spread import Rumor, Spread, get_rumor
 from topologies.formats.wiring import abbreviate_distinct_names
 
 _DIED_OUT_S = 10.0
-"""A rumor has died out if no host has sent it for this long, and for at least `STALL_ROUNDS`."""
+_DIED_OUT_ROUNDS = RunSettings().horizon_rounds
+"""A rumor has died out if no host has sent it for the longer of these two times."""
 
 
 class GossipState:
@@ -135,7 +137,7 @@ class GossipState:
     def _end_finished_runs(self) -> None:
         """Ends the idle run, and the rumors that have reached all live hosts or died out."""
         monitor = self.controller.monitor
-        silent_rounds = max(STALL_ROUNDS, _DIED_OUT_S / self.order.round_s)
+        silent_rounds = max(_DIED_OUT_ROUNDS, _DIED_OUT_S / self.order.round_s)
         gossiping = monitor.list_gossiping_runs(silent_rounds)
         finished = [
             run

@@ -6,15 +6,12 @@ from collections.abc import Iterator
 
 import pandas as pd
 
-from testbed.experiment.settings import MAX_HORIZON_ROUNDS, RunSettings
+from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus, WaitLimit
 from testbed.live import notices
 from testbed.live.gossip_settings import check_positive
 from testbed.live.monitor import POLL_S, Run, Sample
 from testbed.live.run_controller import RunController
 from topologies.formats.wiring import abbreviate_distinct_names
-
-STALL_ROUNDS = RunSettings().horizon_rounds
-"""A rumor has stalled if it has reached no new host for this many rounds."""
 
 
 class Rumor:
@@ -26,19 +23,14 @@ class Rumor:
 
     def poll_until_done(self, timeout_s: float | None = None) -> Iterator[None]:
         """Yields every few milliseconds until the multicast is complete or the wait times out."""
-        began_s, run = time.monotonic(), self.run
-        first_round = run.round_of(time.monotonic_ns())
-        limit_s = MAX_HORIZON_ROUNDS * run.order.round_s
-        if timeout_s is not None:
-            limit_s = timeout_s and check_positive("timeout_s", timeout_s)
+        run = self.run
+        if timeout_s:
+            timeout_s = check_positive("timeout_s", timeout_s)
+        horizon = Horizon(WaitLimit(time.monotonic_ns(), run.order.round_s, timeout_s))
         self.monitor.reopen(run)
         try:
-            while run.end is None and time.monotonic() - began_s < limit_s:
+            while horizon.update(self._read_status()) is not Phase.ENDED:
                 self.monitor.check()
-                latest = max([first_round, *self.get_arrival_rounds().values()])
-                stalled = run.round_of(time.monotonic_ns()) - latest > STALL_ROUNDS
-                if stalled and timeout_s is None:
-                    break
                 time.sleep(2 * POLL_S)
                 yield
         finally:
@@ -47,6 +39,10 @@ class Rumor:
         if self.monitor.failure:
             self.monitor.check()
         self.controller.check_link_lateness()
+
+    def _read_status(self) -> RunStatus:
+        reached = len(self.get_arrival_rounds())
+        return RunStatus(time.monotonic_ns(), reached, is_complete=self.run.end is not None)
 
     def check_balance(self) -> None:
         """Warns if the links' configured loss does not explain all packets lost in this run."""

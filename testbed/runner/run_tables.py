@@ -20,7 +20,6 @@ from testbed.experiment import Cell
 from testbed.experiment.plan.replicates import Replicate
 from testbed.records import collector, load_series, loads
 from testbed.records.checkpoints import Checkpoints
-from testbed.records.fidelity import unsent_deliveries
 from testbed.records.fidelity.packet_counts import Count
 from testbed.records.tables import COLUMNS
 from topologies.graph import Graph
@@ -214,15 +213,6 @@ class RunTableBuffer:
                     "core_bytes": byte_count if has_core else math.nan,
                 }
             )
-
-    def void_unsent_deliveries(self, events: pd.DataFrame) -> None:
-        """Voids the runs in which a node delivers a multicast that nobody sent."""
-        reason_by_run = unsent_deliveries.find_void_reasons(events)
-        for replicate in self.replicates:
-            # A source that is killed may not have written the record of its multicast.
-            has_kill_fault = any("kill" in fault.record.steps for fault in replicate.cell.faults)
-            if replicate.order.run in reason_by_run and not has_kill_fault:
-                replicate.reasons.append(reason_by_run[replicate.order.run])
 
     def shared_tables(self, runs: pd.DataFrame) -> dict[str, pd.DataFrame]:
         """Returns the buffered tables that the emulator and the simulator build in the same way:

@@ -53,11 +53,11 @@ from testbed.records import (
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity import health
 from testbed.records.fidelity.balance import NOT_CHECKED
-from testbed.records.fidelity.expected_lateness import Window, without_expected_lateness
+from testbed.records.fidelity.expected_lateness import Window
 from testbed.records.run_directory import MANIFEST, RunDirectory
 from testbed.records.tables import COLUMNS, RunTables, select_runs
 from testbed.reports.export import table_csv
-from testbed.runner import manifest_entries, message_types
+from testbed.runner import manifest_entries, message_types, void_checks
 from testbed.runner.run_tables import RunTableBuffer
 from testbed.runner.stored.repetition import write_copies
 from testbed.verdicts.selection import LEAST_RUNS
@@ -412,10 +412,11 @@ class _NewRuns(RunTableBuffer):
             }
             self.network_entries.append(entry)
         events = pd.concat(self._events, ignore_index=True)
-        self.void_unsent_deliveries(events)
-        runs = pd.DataFrame([replicate.row() for replicate in self.replicates])
-        runs = health.void_runs(
-            runs, without_expected_lateness(events, runs, self._restarts, self._disconnected)
+        runs = void_checks.make_run_table(
+            self.replicates,
+            events,
+            fault_windows=self._restarts,
+            unplugged_nodes=self._disconnected,
         )
         tables = self.shared_tables(runs)
         for name in tables.keys() & {"routers", "links"}:
