@@ -27,7 +27,7 @@ class Evaluation:
     @cached_property
     def rows_by_kind(self) -> dict[str, Sequence[Row]]:
         """The rows of each kind of run. Only a script can save several kinds in one result."""
-        return run_kinds.split_for_answer(self.rows)
+        return run_kinds.split_for_table(self.rows)
 
     @cached_property
     def comparisons(self) -> dict[str, Table]:

@@ -1,4 +1,4 @@
-"""The general plot of a sweep, from trials that are read one at a time to spare memory."""
+"""Draws the general plot of a sweep. It reads one trial at a time to save memory."""
 
 from collections.abc import Sequence
 from pathlib import Path

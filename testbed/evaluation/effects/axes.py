@@ -1,8 +1,8 @@
-"""Finds the cells to compare: series along a setting, and rivals under equal conditions. It also
-has the words that say which cells these are.
+"""Finds and names the cells to compare: series along a setting, and different protocols under equal
+conditions.
 
-An axis is a setting that varied for one protocol. A setting that changed only together with
-earlier axes, as a list in `[run]` does with the size, is no axis of its own.
+An axis is a setting that varied for one protocol. A setting that changed only together with an
+earlier axis, as a list in `[run]` does with the size, is not an axis.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -12,13 +12,13 @@ from typing import Any
 from testbed.evaluation.rows import row_settings
 from testbed.evaluation.rows.cell_row import Row
 
-RIVALS = "protocol"
-"""Stands for the axis in a comparison of rivals."""
-MOST_VALUES = 6
-"""With more networks or variants of one protocol, the extremes stand for all."""
+BY_PROTOCOL = "protocol"
+"""The axis of a comparison between two protocols."""
+MAX_VALUES = 6
+"""If a setting has more values than these, only some of their comparisons are shown."""
 _SIZE_AND_LOSS = ("nodes", "loss_ratio")
 _LEADING = (*_SIZE_AND_LOSS, "topology", "faults")
-"""Other settings follow from these, and not the other way round."""
+"""If another setting changes together with one of these, this one is the axis."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -29,8 +29,8 @@ class TableCell:
     settings: row_settings.Settings
 
     def position(self, axis: str) -> float:
-        """Returns the cell's position on a numeric axis. A fault hits a number of hosts, or a share
-        of them."""
+        """Returns the cell's position on a numeric axis. A fault hits a number of hosts, or a
+        fraction of them."""
         value: float = self.settings[axis]
         is_share = axis.endswith(" nodes") and isinstance(value, float)
         return value * self.settings["nodes"] if is_share else value
@@ -79,7 +79,7 @@ class Grid:
         for own in group_by((c for c in cells if axis in c.settings), lambda c: c.row["protocol"]):
             if axis not in self.numeric:
                 values = [*dict.fromkeys(cell.settings[axis] for cell in own)]
-                for at, value in enumerate(values if len(values) <= MOST_VALUES else values[:1]):
+                for at, value in enumerate(values if len(values) <= MAX_VALUES else values[:1]):
                     starts = [cell for cell in own if cell.settings[axis] == value]
                     ends = [cell for cell in own if cell.settings[axis] in values[at + 1 :]]
                     yield from (
@@ -98,15 +98,16 @@ class Grid:
                 elif len(line) > 1:
                     yield line
 
-    def rivals(
+    def pair_protocols(
         self, cells: Sequence[TableCell], lacks: Callable[[TableCell], int]
     ) -> Iterator[list[TableCell]]:
-        """Yields [reference, rival] for cells that ran under the same conditions. The reference is
-        the first cell with the fewest untestable measures, which `lacks` counts."""
-        shared = self.shared_by(RIVALS)
+        """Yields [reference, other] for cells of different protocols that ran under the same
+        conditions. The reference is the first cell with the fewest untestable measures, which
+        `lacks` counts."""
+        shared = self.shared_by(BY_PROTOCOL)
         levels = group_by(cells, lambda cell: cell.values(shared))
         ordered = [
-            a for a in reversed(self.axes) if a in self.numeric and self._is_shared(a, RIVALS)
+            a for a in reversed(self.axes) if a in self.numeric and self._is_shared(a, BY_PROTOCOL)
         ]
         for level in sorted(levels, key=lambda own: [own[0].settings.get(a, 0) for a in ordered]):
             first = min(level, key=lacks)
@@ -124,10 +125,12 @@ class Grid:
         return [axis for axis in shared if axis != name]
 
     def _is_shared(self, axis: str, name: str) -> bool:
-        rivals = group_by(self.cells, lambda cell: cell.settings.get(name))
-        return len({frozenset(cell.settings.get(axis) for cell in own) for own in rivals}) == 1
+        """Returns whether every value of the setting `name` was run with the same values of
+        `axis`."""
+        candidates = group_by(self.cells, lambda cell: cell.settings.get(name))
+        return len({frozenset(cell.settings.get(axis) for cell in own) for own in candidates}) == 1
 
-    def is_held(self, cells: Sequence[TableCell]) -> bool:
+    def is_typical(self, cells: Sequence[TableCell]) -> bool:
         """Returns whether the numeric settings that these cells share are at their typical values:
         the largest size, and the middle value of any other setting."""
         own = [cell for cell in self.cells if cell.row["protocol"] == cells[-1].row["protocol"]]
@@ -176,7 +179,7 @@ class Grid:
     def describe(self, axis: str, cells: Sequence[TableCell]) -> tuple[str, str]:
         """Returns two phrases for a comparison of `cells`: its subject, and what was varied or
         compared. Examples: ("push", "from 8 to 64 hosts"), and ("pull", "against push")."""
-        if axis != RIVALS:
+        if axis != BY_PROTOCOL:
             changed = [*dict.fromkeys([axis, *_list_differing_settings(cells, self.varied)])]
             # A parameter that only the first of two networks has is in no name.
             first_only = {*self.varied} & cells[0].settings.keys() - cells[-1].settings.keys()
@@ -209,7 +212,7 @@ def _list_differing_settings(cells: Sequence[TableCell], names: Iterable[str]) -
 
 def _format_setting(name: str, value: Any) -> str:
     """Formats a setting with its value, as in `timing = free`. After "with" or "from", only faults
-    are clear without their setting."""
+    are understood without the name of their setting."""
     text = row_settings.format_setting(name, value)
     return f"{name} = {text}" if name in row_settings.SELF_EXPLAINING and name != "faults" else text
 

@@ -1,13 +1,14 @@
-"""Chooses the one baseline against which the table of an answer states its factors.
+"""Chooses the baseline, which is the configuration that the ratios in a table refer to.
 
-It is a protocol. If only one ran, it is the first value of a setting without an order, or the first
-point of a random search. A user's comparison names its baseline, and is paired by the same rule.
+It is a protocol. If only one ran, it is the first value of a non-numeric setting, or the first
+point of a random search. A user's comparison names its own baseline, and is paired by the same
+rule.
 """
 
 from collections.abc import Callable, Sequence
 
 from testbed.analysis.queries.cell_choice import has_protocol
-from testbed.evaluation.effects.axes import RIVALS, Grid, TableCell, group_by
+from testbed.evaluation.effects.axes import BY_PROTOCOL, Grid, TableCell, group_by
 from testbed.evaluation.rows import row_settings
 
 
@@ -23,12 +24,12 @@ def find_pairs(
         if axis not in grid.numeric
         or any(len(own) > 1 for own in group_by(grid.series(axis, cells), lambda line: line[0]))
     )
-    axis = RIVALS if len({cell.row["protocol"] for cell in cells}) > 1 else next(unordered, "")
+    axis = BY_PROTOCOL if len({cell.row["protocol"] for cell in cells}) > 1 else next(unordered, "")
     if not axis or not cells:
         return []
     shared = grid.shared_by(axis)
     variants = group_by(cells, lambda c: c.values(n for n in (axis, *grid.axes) if n not in shared))
-    if axis == RIVALS:
+    if axis == BY_PROTOCOL:
         variants.sort(
             key=lambda own: (not _is_claimed_baseline(own[0]), -len(own), sum(map(lacks, own)))
         )
@@ -41,7 +42,7 @@ def find_pairs(
         for base, cell in pairs
         if base is not cell
         if base.row["protocol"] == cell.row["protocol"]
-        or find_baselines(grid, cell, [RIVALS], [base])
+        or find_baselines(grid, cell, [BY_PROTOCOL], [base])
     ]
 
 
@@ -50,12 +51,12 @@ def find_baselines(
 ) -> list[TableCell]:
     """Returns the candidates that ran under the same conditions as `cell`, except for the `named`
     settings. Another protocol may have other options, unless the candidates vary them too."""
-    if RIVALS not in named:
+    if BY_PROTOCOL not in named:
         candidates = [each for each in candidates if each.row["protocol"] == cell.row["protocol"]]
     options = {*cell.row.get("options", ()), *row_settings.COMMON_OPTIONS}
     keys = {key.rpartition(".")[2] if key.startswith("protocol.") else key for key in named}
     # A size, network, fault or label implies other settings, and the table may name it differently.
-    compound = keys - {RIVALS, "loss_ratio", *options}
+    compound = keys - {BY_PROTOCOL, "loss_ratio", *options}
     loss = set() if "label" in keys else {"loss_ratio"}
     conditions = {*grid.axes, *loss}
     if not compound:
@@ -71,7 +72,7 @@ def find_baselines(
         further = {
             name
             for name in unequal
-            if RIVALS not in named or name.removeprefix("protocol.") not in options
+            if BY_PROTOCOL not in named or name.removeprefix("protocol.") not in options
         }
         if not unequal & fixed and len(further) <= len(compound):
             partners.append(other)

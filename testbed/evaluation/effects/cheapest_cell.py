@@ -10,7 +10,12 @@ from dataclasses import dataclass, replace
 
 from testbed.analysis import metrics
 from testbed.evaluation.effects.axes import Grid, TableCell, group_by
-from testbed.evaluation.effects.compared_measures import CLEAR, COST, Measure, make_load_measure
+from testbed.evaluation.effects.compared_measures import (
+    COST,
+    SIGNIFICANT,
+    Measure,
+    make_load_measure,
+)
 from testbed.evaluation.rows import cell_row, equal_terms, figures, load_metric
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.figures import Figure, Figures
@@ -52,15 +57,15 @@ def list_bound_figures(rows: Sequence[Row]) -> list[Figure]:
     """Returns the columns that the bounds add to a table: their metrics, and the load in Mbit/s if
     a bound is in seconds or Mbit/s."""
     hosts = {bound["metric"]: bound["hosts"] for row in rows for bound in row.get("bounds", ())}
-    hosts = {metric: share for metric, share in hosts.items() if metric in metrics.names()}
+    hosts = {metric: fraction for metric, fraction in hosts.items() if metric in metrics.names()}
     if any(metrics.load(metric).UNIT in ("seconds", "Mbit per second") for metric in hosts):
         hosts |= dict.fromkeys((MBIT, PEAK_MBIT, _GROUPS_MBIT))
     found = []
-    for metric, share in hosts.items():
+    for metric, fraction in hosts.items():
         figure = figures.figure(metric)
-        head = f"{figure.plural} to {100 * share:.10g}%" if share else figure.head
-        if len(shares := equal_terms.list_host_shares(metric, rows)) > 1:
-            head = f"{figure.plural} to {' or '.join(shares)}"
+        head = f"{figure.plural} to {100 * fraction:.10g}%" if fraction else figure.head
+        if len(fractions := equal_terms.list_host_shares(metric, rows)) > 1:
+            head = f"{figure.plural} to {' or '.join(fractions)}"
         found.append(replace(figure, head=head))
     return [figure for figure in found if any(figure.metric in row for row in rows)]
 
@@ -119,7 +124,7 @@ def _find_lowest(
     lowest, *higher = sorted(rows_by_name, key=lambda name: measure.value(rows_by_name[name]))
     ties = []
     for name in higher:
-        if measure.test(rows_by_name[lowest], rows_by_name[name], tests) != CLEAR:
+        if measure.test(rows_by_name[lowest], rows_by_name[name], tests) != SIGNIFICANT:
             ties.append(name)
     return lowest, ties
 
@@ -132,7 +137,7 @@ def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:
     ) is None:
         return None
     load = make_load_measure(figure, shown)
-    return load if all(map(load.applies, rows)) and load.is_fair(rows) else None
+    return load if all(map(load.applies, rows)) and load.is_comparable(rows) else None
 
 
 def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
@@ -160,6 +165,6 @@ def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
         is_counted = all(0 < cost.value(row) < math.inf for row in rows)
         if cost.is_lower_bound(min(rows, key=cost.value)):  # its whole cost may be the highest
             continue
-        if is_counted and cost.is_fair(rows):
+        if is_counted and cost.is_comparable(rows):
             return cost
     return None

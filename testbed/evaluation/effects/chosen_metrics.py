@@ -1,4 +1,5 @@
-"""The metrics that a user has chosen as the columns of a table, with `--metric` or `metrics`.
+"""Turns the metrics that a user has chosen, with `--metric` or `metrics`, into the columns of a
+table.
 
 The manifest has the choice, and each row of a summary repeats it. So the terminal, the page, the
 overview and the CSV file show the same metrics.
@@ -23,18 +24,18 @@ from testbed.records.tables import RunTables
 from testbed.spelling import join_words, spell_setting
 
 OTHER = "other"
-"""The kind of a measure that is no time, load or cost, such as a share or a number of hops."""
+"""The kind of a measure that is no time, load or cost, such as a fraction or a number of hops."""
 
 _ALPHA = 0.05
 """The probability of a false difference in any chosen metric or further row of `compare`."""
-_SHARE_OF_REST = 0.9
-"""The usual measures leave a tenth of the error rate to `compare`, and so do further metrics."""
+_FRACTION_OF_REST = 0.9
+"""The fraction of the remaining error rate that chosen metrics get. `compare` needs the rest."""
 
 
 @dataclass(frozen=True)
 class ChosenMeasure(Measure):
-    """A measure made of any metric that the user chose. Zero is a value like any other, and more
-    may be better."""
+    """A measure for any metric that the user chose. Its value may be 0, and higher values may be
+    better."""
 
     @property
     def head(self) -> str:
@@ -84,10 +85,10 @@ def check_same_quantity(results: Sequence[RunTables], names: Sequence[str]) -> N
     """Raises `UsageError` if one of the metrics stands for different quantities in the results."""
     for name in [each for each in names if each in WITH_HOSTS]:
         rows = [row for tables in results for row in cell_summary.summarize_cells(tables)]
-        shares = equal_terms.list_host_shares(name, rows)
-        if len(shares) > 1:
+        fractions = equal_terms.list_host_shares(name, rows)
+        if len(fractions) > 1:
             raise UsageError(
-                f"{name}: these results measure the time to reach {join_words(shares)} of the "
+                f"{name}: these results measure the time to reach {join_words(fractions)} of the "
                 "hosts, because their claims differ; choose a metric with a fixed percentage, such "
                 "as rounds_to_half or seconds_to_p95"
             )
@@ -103,35 +104,36 @@ def list_chosen_metrics(rows: Sequence[Row]) -> list[str]:
 
 
 def list_available_metrics(rows: Sequence[Row]) -> list[str]:
-    """Returns the chosen metrics that some row has. Without any, a table has its usual columns."""
+    """Returns the chosen metrics that some row has. Without any, a table has its default
+    columns."""
     return [name for name in list_chosen_metrics(rows) if any(name in row for row in rows)]
 
 
 def list_claimed(rows: Sequence[Row]) -> list[str]:
-    """Returns the metrics with a claimed law or comparison that some row has."""
+    """Returns the metrics with a claimed growth rate or comparison that some row has."""
     claims = (
         (row, each) for row in rows for each in (*row.get("laws", ()), *row.get("comparisons", ()))
     )
     return [*dict.fromkeys(each["metric"] for row, each in claims if each["metric"] in row)]
 
 
-def choose_columns(rows: Sequence[Row], shown: Figures, usual: list[Measure]) -> list[Measure]:
-    """Returns the columns of a table: the chosen metrics and the coverage, or else the `usual`
-    ones. The metrics of claimed laws join them.
+def choose_columns(rows: Sequence[Row], shown: Figures, defaults: list[Measure]) -> list[Measure]:
+    """Returns the columns of a table: the chosen metrics and the coverage, or else the `defaults`
+    ones. The metrics of claimed growth rates join them.
 
-    A usual measure keeps its significance level; the other metrics share what is left of the 5%.
+    A default measure keeps its significance level; the other metrics share what is left of the 5%.
     """
-    known = {each.figure.metric: each for each in usual if each.kind != COVERAGE}
+    known = {each.figure.metric: each for each in defaults if each.kind != COVERAGE}
     chosen, claimed = list_available_metrics(rows), list_claimed(rows)
     if not chosen and known.keys() >= {*claimed}:
-        return usual
+        return defaults
     chosen = [*dict.fromkeys([*(chosen or known), *claimed])]
     further = [name for name in chosen if name not in known]
-    rest = _SHARE_OF_REST * (_ALPHA - sum(known[name].alpha for name in chosen if name in known))
+    rest = _FRACTION_OF_REST * (_ALPHA - sum(known[name].alpha for name in chosen if name in known))
     for name in further:
         known[name] = replace(make_measure(name, rows, shown), alpha=rest / len(further))
     is_stated = shown.topic and shown.topic.best == 1 and shown.topic.metric in chosen
-    coverage = [each for each in usual if each.kind == COVERAGE and not is_stated]
+    coverage = [each for each in defaults if each.kind == COVERAGE and not is_stated]
     return [*(known[name] for name in chosen), *coverage]
 
 
@@ -147,8 +149,8 @@ def make_measure(name: str, rows: Sequence[Row], shown: Figures) -> Measure:
 
 
 def add_unit(figure: Figure) -> Figure:
-    """Returns the figure with its unit added for sentences and for the column head. The head gets
-    only the part that it lacks: `most sends (messages)`, `control per message (datagrams)`."""
+    """Returns the figure with its unit added for sentences and for the column heading. The heading
+    gets only the part that it lacks: `most sends (messages)`, `control per message (datagrams)`."""
     unit = metrics.load(figure.metric).UNIT.removesuffix(" and run")
     unit = unit.replace("period", "round").replace("node", "host")
     if traits(figure.metric).is_share:

@@ -14,13 +14,14 @@ from testbed.evaluation.effects import shifted_times
 from testbed.evaluation.rows import cell_row, equal_terms, figures, load_metric
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.cell_summary import forwards_on_receipt
-from testbed.evaluation.rows.figures import Figures, healthy
+from testbed.evaluation.rows.figures import Figures, count_valid_runs
 from testbed.experiment.faults.kinds import KINDS
 
 ALIKE = 0.1
-"""Two means are alike if their difference is certainly less than this share of the lower one."""
+"""Two means are alike if their difference is significantly less than this fraction of the lower
+one."""
 COVERAGE_ALPHA = 0.05
-"""Missed hosts are stated in any case. This test only says whether cells differ in them."""
+"""The error rate of the test for different coverage. Missed hosts are reported in any case."""
 _COSTS_TO_LAST = (
     "traffic_to_last",
     "sends_to_last_infection",
@@ -90,7 +91,8 @@ def _counts_unequal_rounds(metric: str, rows: Sequence[Row]) -> bool:
 
 
 def rewards_giving_up(metric: str) -> bool:
-    """Returns whether a metric covers only the hosts that were reached, or ends at the last one."""
+    """Returns whether a protocol can improve a metric by reaching fewer hosts. Such a metric covers
+    only the hosts that were reached, or ends at the last one."""
     is_time = traits(metric).kind == "time" and not traits(metric).is_infinite_if_missed
     return is_time or metric in (*_COSTS_TO_LAST, "last_hop", "most_hops")
 
@@ -127,7 +129,7 @@ def compare_complete_runs(one: Row, other: Row) -> float:
     ):
         return 1.0
     worse, better = sorted((one, other), key=lambda row: -figures.figure("residue").mean(row).value)
-    runs, others = healthy(better), healthy(worse)
+    runs, others = count_valid_runs(better), count_valid_runs(worse)
     complete = better["runs_reaching_all"] + worse["runs_reaching_all"]
     ways = sum(
         math.comb(runs, own) * math.comb(others, complete - own)
@@ -142,19 +144,20 @@ def is_biased(metric: str, row: Row) -> bool:
     return "slow_timer" in row and traits(metric).kind in ("cost", "rate", "peak")
 
 
-def faults_struck_equally(rivals: Sequence[Row], shown: Figures) -> bool:
+def faults_struck_equally(candidates: Sequence[Row], shown: Figures) -> bool:
     """Returns whether rows with the same faults lost equally many hosts, and had equally many late
-    faults. Otherwise one would win by luck. Always true for runs about failure detection."""
+    faults. Otherwise a difference may be due to the faults. Always true for runs about failure
+    detection."""
     tasks = {
         (row.get("faults"), (figures.removed(row), average_late_faults(row, shown)))
-        for row in rivals
+        for row in candidates
     }
     return len(tasks) == len(dict(tasks)) or shown.topic is figures.MEMBERS
 
 
 def faults_distort(rows: Sequence[Row], shown: Figures) -> bool:
-    """Returns whether faults came too late or struck unequally, so that a reader would mistake
-    their effect for that of a setting."""
+    """Returns whether faults came too late or affected the rows unequally, so that a reader would
+    mistake their effect for that of a setting."""
     # A random search has thousands of rows, but the faults strike most of them alike.
     unlike = {
         (
@@ -183,7 +186,7 @@ def _misses_varied_fault(one: Row, other: Row, shown: Figures) -> bool:
     own, others = (row.get("fault_settings", {}) for row in (one, other))
     varied = {name.split()[0] for name in own.keys() & others if own[name] != others[name]}
     return any(
-        kind in varied and 2 * runs >= healthy(row)
+        kind in varied and 2 * runs >= count_valid_runs(row)
         for row in (one, other)
         for (_, kind), runs in count_runs_with_late_faults(row, shown).items()
     )
@@ -203,4 +206,4 @@ def count_runs_with_late_faults(row: Row, shown: Figures) -> dict[tuple[str, str
 def average_late_faults(row: Row, shown: Figures) -> float:
     """Returns the mean number of faults that came too late for a run."""
     late = count_runs_with_late_faults(row, shown).items()
-    return sum(runs for (_, kind), runs in late if not KINDS[kind].lifts) / healthy(row)
+    return sum(runs for (_, kind), runs in late if not KINDS[kind].lifts) / count_valid_runs(row)

@@ -1,6 +1,7 @@
-"""The measures by which cells are compared, and the one test that says whether two differ.
+"""Chooses the measures by which cells are compared, and tests whether two cells differ in one.
 
-`compare` uses the same test for these measures, so it agrees with the effects of a run.
+A *measure* is a metric that has a column in the results table, with the rules for testing it.
+`compare` uses the same test, so it agrees with the table of a run.
 """
 
 import math
@@ -18,18 +19,19 @@ from testbed.evaluation.effects.comparability import (
 )
 from testbed.evaluation.rows import equal_terms, figures, load_metric
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import Figure, Figures, Mean, healthy
+from testbed.evaluation.rows.figures import Figure, Figures, Mean, count_valid_runs
 from testbed.experiment.expect.metric_traits import CORE_TOTALS
 
 TIME, LOAD, COST, MISTAKES, COVERAGE = "time", "load", "cost", "mistakes", "coverage"
-CLEAR, SAME, CHANCE, UNTESTED = "clear", "same", "chance", "untested"
-"""The results of a test. Single runs are `UNTESTED`, and so are a few runs without scatter."""
+SIGNIFICANT, SAME, NOT_SIGNIFICANT, UNTESTED = "clear", "same", "chance", "untested"
+"""The results of a test. Single runs are `UNTESTED`, and so are a few runs without variance."""
 
 FIRST_ALPHA, OTHER_ALPHA = 0.025, 0.02
 """The probability of a false difference in the first measure, and in all others together.
-`compare` has the rest of 5% for its further rows."""
+`compare` uses the rest of the 5% for its further metrics."""
 _HALF_ALPHA = 0.0025
-"""The time to half takes nothing from the other measures, so it changes none of their tests."""
+"""The error rate of the time to reach half of the hosts. It is additional, so that this column does
+not change the tests of the others."""
 
 MISSED = "hosts missed"
 """The `obstacle` of a time that some run did not reach."""
@@ -44,20 +46,21 @@ _TIME_NOUNS = {
     "outdated": "the time to agreement",
     "noticed": "the time to detect a failure",
 }
-"""By the metric of a `Topic`."""
-_SHARES = {
+"""The name of the time, by the metric of a `Topic`."""
+_FRACTIONS = {
     "residue": "{hosts} reached",
     "delivery_ratio": "multicasts delivered",
     "outdated": "replicas with the right data",
     "noticed": "failure reports made",
     "misled": "hosts without wrong data",
 }
-"""What the coverage is a share of, by the same metric."""
+"""What the coverage is a fraction of, by the metric of a `Topic`."""
 
 
 @dataclass(frozen=True)
 class Measure:
-    """A figure of which less is better, or the coverage."""
+    """A metric that has a column in the results table. Lower values are better, except for the
+    coverage."""
 
     kind: str
     figure: Figure
@@ -102,8 +105,8 @@ class Measure:
         return f"{amount} through {self.place.with_article}"
 
     def obstacle(self, row: Row) -> str:
-        """Returns why a row has no mean to show, such as "hosts missed"; "" if it has one, even one
-        that is unfit for a test."""
+        """Returns why a row has no mean to show, such as "hosts missed"; "" if it has one, even if
+        that mean cannot be tested."""
         if self.applies(row):
             return ""
         topic, value = self.shown.topic, self.value(row)
@@ -149,7 +152,7 @@ class Measure:
     def find_mismatches(self, rows: Sequence[Row]) -> list[Mismatch]:
         return [*find_mismatches(self.figure.metric, rows, self.shown, self.alpha)]
 
-    def is_fair(self, rows: Sequence[Row]) -> bool:
+    def is_comparable(self, rows: Sequence[Row]) -> bool:
         """Returns whether the rows are comparable in this measure."""
         return not self.find_mismatches(rows)
 
@@ -158,28 +161,30 @@ class Measure:
         return not equal_terms.is_fair_load(self.figure.metric, rows)
 
     def tested_figure(self, rows: Sequence[Row]) -> Figure:
-        """Returns the figure on which the test of these rows is run. On hosts, a router has one
-        count for all runs that go on together. The senders' traces then show how much the runs
-        scatter."""
-        is_pooled = any(self.figure.mean(row).runs < healthy(row) for row in rows)
+        """Returns the figure on which the test of these rows is run. In emulation, a router has one
+        count for all runs that run concurrently. The senders' traces then show how much the runs
+        vary."""
+        is_pooled = any(self.figure.mean(row).runs < count_valid_runs(row) for row in rows)
         if self.figure.metric == figures.LOAD and is_pooled and load_metric.has_crossings(rows):
             return figures.figure(load_metric.CROSSINGS)
         return self.figure
 
     def test(self, one: Row, other: Row, tests: int = 1) -> str:
-        """Compares two rows by Welch's test, and returns `CLEAR`, `SAME`, `CHANCE` or `UNTESTED`.
-        The significance level is divided by the number of `tests`."""
+        """Compares two rows by Welch's test, and returns `SIGNIFICANT`, `SAME`, `NOT_SIGNIFICANT`
+        or `UNTESTED`. The significance level is divided by the number of `tests`."""
         figure = self.tested_figure([one, other])
         result = compare_means(figure.mean(one), figure.mean(other), self.alpha / tests)
-        if self.kind != COVERAGE or result == CLEAR or self.value(one) == self.value(other):
+        if self.kind != COVERAGE or result == SIGNIFICANT or self.value(one) == self.value(other):
             return result
         # Welch's test overlooks a difference if a few runs missed many hosts.
         if (
             self.shown.topic is figures.SINGLE
             and compare_complete_runs(one, other) <= self.alpha / tests
         ):
-            return CLEAR
-        return UNTESTED if result == UNTESTED else CHANCE  # no share of missed hosts is negligible
+            return SIGNIFICANT
+        return (
+            UNTESTED if result == UNTESTED else NOT_SIGNIFICANT
+        )  # no fraction of missed hosts is negligible
 
     def is_large(self, one: Row, other: Row) -> bool:
         """Returns whether the higher mean of two rows exceeds the lower by more than 10%; for the
@@ -225,7 +230,7 @@ class Measure:
 
 def choose_measures(rows: Sequence[Row], shown: Figures, *, has_misses: bool) -> list[Measure]:
     """Returns the measures by which the rows are compared, the main one first. With `has_misses`,
-    they include the coverage, such as the share of hosts reached."""
+    they include the coverage, such as the fraction of hosts reached."""
     if figures.has_detection_only(rows):
         found = _choose_detector_measures(rows, shown)
     elif shown.topic is None:
@@ -245,10 +250,10 @@ def choose_measures(rows: Sequence[Row], shown: Figures, *, has_misses: bool) ->
     found = [replace(each, alpha=alpha if at else FIRST_ALPHA) for at, each in enumerate(found)]
     found = [each for measure in found for each in (measure, *_choose_time_to_half(measure, rows))]
     if has_misses and shown.topic:
-        head = _SHARES[shown.topic.metric].format(hosts=name_counted_hosts(rows))
-        share = replace(figures.figure(shown.topic.metric), head=head)
+        head = _FRACTIONS[shown.topic.metric].format(hosts=name_counted_hosts(rows))
+        fraction = replace(figures.figure(shown.topic.metric), head=head)
         found.append(
-            Measure(COVERAGE, share, f"the fraction of {head}", shown, alpha=COVERAGE_ALPHA)
+            Measure(COVERAGE, fraction, f"the fraction of {head}", shown, alpha=COVERAGE_ALPHA)
         )
     return found
 
@@ -332,16 +337,16 @@ def make_load_measure(load: load_metric.Load, shown: Figures) -> Measure:
 
 
 def compare_means(one: Mean, other: Mean, alpha: float) -> str:
-    """Tests whether two means differ, and returns `CLEAR`, `SAME`, `CHANCE` or `UNTESTED`. `alpha`
-    is for both directions together."""
+    """Tests whether two means differ, and returns `SIGNIFICANT`, `SAME`, `NOT_SIGNIFICANT` or
+    `UNTESTED`. `alpha` is for both directions together."""
     low, high = sorted((one, other), key=lambda mean: mean.value)
     if not (low.is_testable and high.is_testable):
         return UNTESTED
     if low.is_below(high, alpha / 2):
-        return CLEAR
-    if not (low.scatters or high.scatters):
+        return SIGNIFICANT
+    if not (low.has_variance or high.has_variance):
         return SAME if math.isclose(low.value, high.value, rel_tol=1e-4) else UNTESTED
-    return SAME if high.less(low).high <= ALIKE * low.value else CHANCE
+    return SAME if high.less(low).high <= ALIKE * low.value else NOT_SIGNIFICANT
 
 
 def compute_ratio_interval(
@@ -351,8 +356,8 @@ def compute_ratio_interval(
     `second - r * first` may be 0. `half_width` is that of the interval of their difference, which
     is the case r = 1."""
     first, second = means
-    share = variances[0] / sum(variances) if sum(variances) else 0.5
-    of_first, of_second = share * half_width**2, (1 - share) * half_width**2
+    fraction = variances[0] / sum(variances) if sum(variances) else 0.5
+    of_first, of_second = fraction * half_width**2, (1 - fraction) * half_width**2
     a, b, c = first**2 - of_first, first * second, second**2 - of_second
     root = math.sqrt(max(0.0, b * b - a * c))
     return c / (b + root) if c > 0 else 0.0, (b + root) / a if a > 0 else math.inf

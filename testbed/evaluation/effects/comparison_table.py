@@ -13,11 +13,8 @@ from testbed.evaluation.effects import (
     contrasts,
     row_results,
 )
-from testbed.evaluation.effects.axes import MOST_VALUES, RIVALS, Grid, TableCell, group_by
-from testbed.evaluation.effects.compared_measures import (
-    CLEAR,
-    Measure,
-)
+from testbed.evaluation.effects.axes import BY_PROTOCOL, MAX_VALUES, Grid, TableCell, group_by
+from testbed.evaluation.effects.compared_measures import SIGNIFICANT, Measure
 from testbed.evaluation.effects.contrasts import CellComparison, MeasureEffect
 from testbed.evaluation.rows import figures, row_settings
 from testbed.evaluation.rows.cell_row import Row
@@ -64,7 +61,11 @@ class Table:
     def paired_settings(self) -> list[str]:
         """The settings in which the two cells of a pair differ. Usually that is the protocol, but
         in `compare` it may be any setting."""
-        return [*self.baseline] if self.baseline and RIVALS not in self.baseline else [RIVALS]
+        return (
+            [*self.baseline]
+            if self.baseline and BY_PROTOCOL not in self.baseline
+            else [BY_PROTOCOL]
+        )
 
     @cached_property
     def default_lines(self) -> Sequence[CellComparison]:
@@ -131,14 +132,14 @@ def make_comparison_table(
 def _compare_halves(table: Table) -> list[CellComparison]:
     cells, half = table.grid.cells, len(table.grid.cells) // 2
     pairs = zip(cells[:half], cells[half:], strict=True)
-    return _compare_cells(table, RIVALS, [pair for pair in pairs if {*pair} <= {*table.cells}])
+    return _compare_cells(table, BY_PROTOCOL, [pair for pair in pairs if {*pair} <= {*table.cells}])
 
 
 def _compare_along_settings(table: Table) -> list[CellComparison]:
     """Returns the comparisons along each varied setting, and then those between protocols."""
     grid = table.grid
     compared = {axis: [*grid.series(axis, table.cells)] for axis in grid.axes}
-    compared[RIVALS] = [*grid.rivals(table.cells, table.count_untestable_measures)]
+    compared[BY_PROTOCOL] = [*grid.pair_protocols(table.cells, table.count_untestable_measures)]
     return [line for axis in compared for line in _compare_cells(table, axis, compared[axis])]
 
 
@@ -146,9 +147,9 @@ def _compare_with_baseline(table: Table, lines: Sequence[CellComparison]) -> lis
     """Returns the comparison of each cell with its baseline, if it has one. A pair that `lines`
     already compares keeps the result of that test."""
     pairs = baseline_choice.find_pairs(table.grid, table.cells, table.count_untestable_measures)
-    by_pair = {tuple(line.cells): replace(line, axis=RIVALS) for line in lines}
+    by_pair = {tuple(line.cells): replace(line, axis=BY_PROTOCOL) for line in lines}
     if any(tuple(pair) not in by_pair for pair in pairs):
-        for line in _compare_cells(table, RIVALS, pairs):
+        for line in _compare_cells(table, BY_PROTOCOL, pairs):
             by_pair.setdefault(tuple(line.cells), line)
     return [by_pair[tuple(pair)] for pair in pairs]
 
@@ -165,13 +166,13 @@ def _select_main_lines(lines: Sequence[CellComparison]) -> set[CellComparison]:
     """Selects among the comparisons of one protocol along one setting. It takes those in which the
     other settings have typical values. For each significant rise or fall of a measure that these do
     not show, it adds the comparison with the largest change."""
-    typical = [line for line in lines if line.is_held]
-    has_too_many = len(typical) > MOST_VALUES
+    typical = [line for line in lines if line.is_typical]
+    has_too_many = len(typical) > MAX_VALUES
     chosen = set() if has_too_many else {*typical}
     sizes_by_change: dict[tuple[int, str], dict[CellComparison, float]] = {}
     for line in lines:
         for column, effect in enumerate(line.effects):
-            if effect.result == CLEAR:
+            if effect.result == SIGNIFICANT:
                 sizes = sizes_by_change.setdefault((column, effect.verdict), {})
                 sizes[line] = _compute_effect_size(effect)
     for sizes in sizes_by_change.values():

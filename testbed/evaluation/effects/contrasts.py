@@ -1,7 +1,8 @@
-"""The effects of a result: a line for each comparison of cells, with an entry for each measure.
+"""Tests how each measure changes along a series of cells, or between two protocols.
 
-Nothing is ranked. A ratio, a law or a peak is stated only if a test has shown the difference. The
-lines of one setting share the error rate of each measure by Holm's procedure.
+Nothing is ranked. A ratio, a growth rate or a peak is stated only if a test has shown the
+difference. The comparisons along one setting share the error rate of each measure by Holm's
+procedure.
 """
 
 import math
@@ -11,12 +12,12 @@ from functools import cached_property
 
 from testbed.analysis.stats import estimates, growth_classes, growth_tests
 from testbed.evaluation.effects import comparability, compared_measures
-from testbed.evaluation.effects.axes import RIVALS, Grid, TableCell, group_by
+from testbed.evaluation.effects.axes import BY_PROTOCOL, Grid, TableCell, group_by
 from testbed.evaluation.effects.compared_measures import (
-    CHANCE,
-    CLEAR,
     COVERAGE,
+    NOT_SIGNIFICANT,
     SAME,
+    SIGNIFICANT,
     UNTESTED,
     Measure,
 )
@@ -25,13 +26,13 @@ from testbed.experiment.expect.growth_laws import CONSTANT
 from testbed.verdicts.verdict import ALPHA
 
 HIGHER, LOWER = "higher", "lower"
-_TURNS = ("dip", "peak")
-UNFAIR, NO_TEST, IN_DOUBT, FLAT = "not comparable", "no test", "in doubt", "flat"
+_EXTREMES = ("dip", "peak")
+NOT_COMPARABLE, NO_TEST, UNRELIABLE, FLAT = "not comparable", "no test", "in doubt", "flat"
 
 
 @dataclass(frozen=True)
 class MeasureEffect:
-    """What one measure did in one comparison."""
+    """The change of one measure in one comparison."""
 
     measure: Measure
     cells: Sequence[TableCell] = ()
@@ -40,7 +41,7 @@ class MeasureEffect:
     tests: int = 1
     """The number of tests that share the measure's error rate."""
     shape: str = ""
-    """A law, or the place of a peak or a dip. Without `cells`, the reason."""
+    """A growth rate, or the place of a peak or a dip. Without `cells`, the reason."""
     part: str = ""
     """The span of the `cells`, if they are not the ends of their line."""
     with_ends: Sequence[TableCell] = ()
@@ -70,10 +71,10 @@ class MeasureEffect:
     def verdict(self) -> str:
         """The result in a word: `higher`, `lower`, `alike`, `open`, `peak`, `dip`, or `none`
         without a test."""
-        if self.result != CLEAR:
-            return {SAME: "alike", CHANCE: "open", UNTESTED: "none"}[self.result]
+        if self.result != SIGNIFICANT:
+            return {SAME: "alike", NOT_SIGNIFICANT: "open", UNTESTED: "none"}[self.result]
         rises = self.values[1] > self.values[0]
-        return (_TURNS if len(self.cells) > 2 else (LOWER, HIGHER))[rises]
+        return (_EXTREMES if len(self.cells) > 2 else (LOWER, HIGHER))[rises]
 
     @property
     def interval(self) -> tuple[float, float]:
@@ -82,7 +83,7 @@ class MeasureEffect:
         if self.result == UNTESTED or math.isnan(self.ratio) or self.measure.kind == COVERAGE:
             return math.nan, math.nan
         ends = [self.measure.figure.mean(self.cells[at].row).estimate for at in (0, -1)]
-        if not all(math.isfinite(each.se) for each in ends):  # one count for all runs
+        if not all(math.isfinite(each.se) for each in ends):  # all runs were counted together
             return math.nan, math.nan
         low, high = estimates.combine([-1.0, 1.0], ends).interval(self.level)
         means, variances = [self.values[0], self.values[-1]], [each.se**2 for each in ends]
@@ -96,15 +97,15 @@ class MeasureEffect:
     def is_significant_alone(self) -> bool:
         """Whether only the correction for multiple comparisons makes the difference insignificant,
         so that the table's 95% intervals may seem to contradict the test."""
-        if self.result != CHANCE or not self.cells:
+        if self.result != NOT_SIGNIFICANT or not self.cells:
             return False
         alone = replace(self.measure, alpha=ALPHA)
-        return alone.test(self.cells[0].row, self.cells[-1].row) == CLEAR
+        return alone.test(self.cells[0].row, self.cells[-1].row) == SIGNIFICANT
 
 
 @dataclass(frozen=True, eq=False)
 class CellComparison:
-    """One comparison: a protocol along a setting, or against a rival."""
+    """One comparison: a protocol along a setting, or against another protocol."""
 
     axis: str
     cells: Sequence[TableCell]
@@ -113,7 +114,7 @@ class CellComparison:
     """`from 8 to 64 hosts`, or `against push`."""
     conditions: str
     effects: Sequence[MeasureEffect]
-    is_held: bool
+    is_typical: bool
     """Whether the other settings have their typical values."""
 
     @property
@@ -125,10 +126,10 @@ class CellComparison:
         """This comparison with each effect taken between its first and last cell."""
         ends, effects = [self.cells[0], self.cells[-1]], [*self.effects]
         for at, effect in enumerate(effects):
-            if effect.part or effect.verdict in _TURNS:
+            if effect.part or effect.verdict in _EXTREMES:
                 whole = _find_effect(effect.measure, self.axis, ends, effect.tests)
-                is_level = whole.result == SAME  # the cells between the ends are not
-                effects[at] = replace(whole, result=CHANCE) if is_level else whole
+                is_level = whole.result == SAME  # but the cells between the ends differ
+                effects[at] = replace(whole, result=NOT_SIGNIFICANT) if is_level else whole
         return replace(self, effects=effects)
 
 
@@ -153,7 +154,7 @@ def compare_cells(
             *grid.describe(axis, cells),
             f"{grid.conditions(cells, with_size=with_size)} {kind}".strip(),
             effects,
-            grid.is_held(cells),
+            grid.is_typical(cells),
         )
         for cells, *effects in zip(compared, *columns, strict=True)
     ]
@@ -166,29 +167,34 @@ def find_effects(
 ) -> list[MeasureEffect]:
     """Tests one measure in each list of cells, with Holm's correction."""
     tests, before = len(compared), -1
-    while tests != before:  # a test that has found a difference passes its share on
+    while (
+        tests != before
+    ):  # a test that has found a difference passes its part of the error rate on
         column = [_find_effect(measure, axis, cells, tests) for cells in compared]
-        undecided = sum(effect.result in (CHANCE, SAME) for effect in column)
+        undecided = sum(effect.result in (NOT_SIGNIFICANT, SAME) for effect in column)
         tests, before = min(tests, max(1, undecided)), tests
     return column
 
 
 def _drop_implied_comparisons(lines: Sequence[CellComparison]) -> list[CellComparison]:
-    """Drops comparisons between two values of an unordered setting that are both compared with its
-    first value. One stays if it shows a difference in a measure where both comparisons with the
-    first value show none."""
+    """Drops a comparison between two values of a non-numeric setting if both are also compared with
+    its first value. It keeps one that shows a significant difference which those two do not
+    show."""
     ends = {line.cells[-1] for line in lines}
     from_first = {line.cells[-1]: line for line in lines if line.cells[0] not in ends}
 
-    def find_clear_measures(*lines: CellComparison) -> set[Measure]:
-        return {each.measure for line in lines for each in line.effects if each.result == CLEAR}
+    def find_significant_measures(*lines: CellComparison) -> set[Measure]:
+        return {
+            each.measure for line in lines for each in line.effects if each.result == SIGNIFICANT
+        }
 
     return [
         line
         for line in lines
-        if line.axis == RIVALS
+        if line.axis == BY_PROTOCOL
         or not from_first.keys() >= {*line.cells}
-        or find_clear_measures(line) - find_clear_measures(*map(from_first.__getitem__, line.cells))
+        or find_significant_measures(line)
+        - find_significant_measures(*map(from_first.__getitem__, line.cells))
     ]
 
 
@@ -197,10 +203,10 @@ def _find_effect(
 ) -> MeasureEffect:
     cells = [cell for cell in line if measure.applies(cell.row)]
     rows = [cell.row for cell in cells]
-    if len(cells) < 2 or not measure.is_fair(rows):
+    if len(cells) < 2 or not measure.is_comparable(rows):
         return _make_untested_effect(measure, line)
     result = measure.test(rows[0], rows[-1], tests)
-    if axis == RIVALS and not comparability.faults_struck_equally(rows, measure.shown):
+    if axis == BY_PROTOCOL and not comparability.faults_struck_equally(rows, measure.shown):
         result = UNTESTED
     effect = MeasureEffect(measure, [cells[0], cells[-1]], result, tests)
     if len(cells) > 2:
@@ -221,27 +227,31 @@ def _make_untested_effect(measure: Measure, line: Sequence[TableCell]) -> Measur
         return MeasureEffect(measure, shape=max(measure.obstacle(cell.row) for cell in line))
     ends = (line[0], line[-1])
     extremes = (pick(known, key=lambda cell: measure.value(cell.row)) for pick in (min, max))
-    turns = [
+    extremes_found = [
         cell
         for cell in extremes
         if all(measure.is_large(cell.row, end.row) for end in ends if end in known)
     ]
-    shown = [cell for cell in line if cell in (*ends, *turns)]
+    shown = [cell for cell in line if cell in (*ends, *extremes_found)]
     is_biased = any(measure.is_biased(cell.row) for cell in line)
-    reason = max(measure.obstacle(c.row) for c in shown) or (IN_DOUBT if is_biased else NO_TEST)
-    is_fair = measure.is_fair([cell.row for cell in known if not measure.is_biased(cell.row)])
-    return MeasureEffect(measure, shape=reason if is_fair else UNFAIR, untestable=shown)
+    reason = max(measure.obstacle(c.row) for c in shown) or (UNRELIABLE if is_biased else NO_TEST)
+    is_comparable = measure.is_comparable(
+        [cell.row for cell in known if not measure.is_biased(cell.row)]
+    )
+    return MeasureEffect(
+        measure, shape=reason if is_comparable else NOT_COMPARABLE, untestable=shown
+    )
 
 
 def _find_series_shape(ends: MeasureEffect, axis: str, cells: Sequence[TableCell]) -> MeasureEffect:
-    """Returns the effect of a whole series, which may be a peak, a law, or a change in only a
-    part."""
+    """Returns the effect of a whole series, which may be a peak, a growth rate, or a change in only
+    a part."""
     tests = ends.tests * (len(cells) - 2)
-    turn, may_turn = _find_turn(ends, axis, cells, tests)
+    peak_or_dip, may_have_extreme = _find_peak_or_dip(ends, axis, cells, tests)
     return (
-        turn
+        peak_or_dip
         or _find_partial_change(ends, cells, 2 * tests)
-        or _find_growth_law(ends, axis, cells, may_turn=may_turn)
+        or _find_growth_rate(ends, axis, cells, may_have_extreme=may_have_extreme)
         or _find_deviating_middle(ends, cells)
         or ends
     )
@@ -253,78 +263,87 @@ def _compare_if_large(measure: Measure, one: TableCell, other: TableCell, tests:
     return measure.test(one.row, other.row, tests) if is_large else SAME
 
 
-def _find_turn(
+def _find_peak_or_dip(
     ends: MeasureEffect, axis: str, cells: Sequence[TableCell], tests: int
 ) -> tuple[MeasureEffect | None, bool]:
-    """Returns the effect with a significant or untestable peak or dip, or None if the series has
-    none; and whether the test for a peak or dip was undecided."""
+    """Returns two values. The first is the effect with a significant or untestable peak or dip, or
+    None if the series has none. The second says whether a test for a peak or dip was
+    inconclusive."""
     measure, (first, *middle, last) = ends.measure, cells
 
     def get_mean(cell: TableCell) -> float:
         return measure.value(cell.row)
 
-    turns: dict[TableCell, str] = {}
+    extremes_found: dict[TableCell, str] = {}
     untested: list[TableCell] = []
-    may_turn = False
+    may_have_extreme = False
     for word, pick in (("peak", max), ("dip", min)):
         extreme, nearer_end = pick(cells, key=get_mean), pick(first, last, key=get_mean)
-        if (result := _compare_if_large(measure, extreme, nearer_end, tests)) == CLEAR:
-            turns[extreme] = f"{word} at {extreme.label(axis)}"
+        if (result := _compare_if_large(measure, extreme, nearer_end, tests)) == SIGNIFICANT:
+            extremes_found[extreme] = f"{word} at {extreme.label(axis)}"
         elif result == UNTESTED:
             untested.append(extreme)
-        may_turn |= result == CHANCE
-    if turning := [cell for cell in middle if cell in turns]:
-        shape = " and ".join(turns[cell] for cell in turning)
-        return replace(ends, cells=[first, *turning, last], result=CLEAR, shape=shape), may_turn
+        may_have_extreme |= result == NOT_SIGNIFICANT
+    if extreme_cells := [cell for cell in middle if cell in extremes_found]:
+        shape = " and ".join(extremes_found[cell] for cell in extreme_cells)
+        return replace(
+            ends, cells=[first, *extreme_cells, last], result=SIGNIFICANT, shape=shape
+        ), may_have_extreme
     if untested:
-        return replace(ends, cells=[first, untested[0], last], result=UNTESTED), may_turn
-    return None, may_turn
+        return replace(ends, cells=[first, untested[0], last], result=UNTESTED), may_have_extreme
+    return None, may_have_extreme
 
 
 def _find_partial_change(
     ends: MeasureEffect, cells: Sequence[TableCell], tests: int
 ) -> MeasureEffect | None:
-    """Returns a clear change between an end and a middle cell, if the two ends show none."""
+    """Returns a significant change between an end and a middle cell, if the two ends show none."""
     first, *middle, last = cells
-    if ends.result in (CHANCE, SAME):  # the runs of one end may scatter too much to show a change
+    if ends.result in (
+        NOT_SIGNIFICANT,
+        SAME,
+    ):  # the runs of one end may vary too much to show a change
         parts = [*([first, cell] for cell in middle[::-1]), *([cell, last] for cell in middle)]
         for one, other in parts:
-            if _compare_if_large(ends.measure, one, other, tests) == CLEAR:
-                return replace(ends, cells=[one, other], result=CLEAR, tests=tests)
+            if _compare_if_large(ends.measure, one, other, tests) == SIGNIFICANT:
+                return replace(ends, cells=[one, other], result=SIGNIFICANT, tests=tests)
     return None
 
 
-def _find_growth_law(
-    ends: MeasureEffect, axis: str, cells: Sequence[TableCell], *, may_turn: bool
+def _find_growth_rate(
+    ends: MeasureEffect, axis: str, cells: Sequence[TableCell], *, may_have_extreme: bool
 ) -> MeasureEffect | None:
-    """Returns the effect with its law of growth, or as flat, if a series of sizes shows either."""
+    """Returns the effect with its growth rate, or as flat, if a series of sizes shows either."""
     measure = ends.measure
     claims = [each for cell in cells for each in cell.row.get("laws", ())]
     claims = [each for each in claims if each["metric"] == measure.figure.metric]
-    is_doubted = any(each["blocks"] or each["doubts"] or each["unfired_timer"] for each in claims)
-    may_have_law = not is_doubted if claims else ends.result != UNTESTED
-    if not may_have_law or axis != "nodes" or measure.kind == COVERAGE:
+    is_unreliable = any(
+        each["blocks"] or each["doubts"] or each["unfired_timer"] for each in claims
+    )
+    may_have_growth_rate = not is_unreliable if claims else ends.result != UNTESTED
+    if not may_have_growth_rate or axis != "nodes" or measure.kind == COVERAGE:
         return None
     means = {cell.row["nodes"]: measure.figure.mean(cell.row).estimate for cell in cells}
-    law = growth_tests.choose_law_for_table(
+    rate = growth_tests.choose_law_for_table(
         means, is_claimed=bool(claims), is_saturated=figures.is_saturated([cells[0].row])
     )
-    if (ends.result == CLEAR or claims) and law and law != CONSTANT:
+    if (ends.result == SIGNIFICANT or claims) and rate and rate != CONSTANT:
         growth = growth_classes.Growth(means)
         relation = "at most" if growth.is_only_bounded_by_log else "like"
-        return replace(ends, result=CLEAR, shape=f"{relation} {growth.law}")
-    # All sizes together can show a constant, although the two ends alone scatter too much.
-    is_close = not (may_turn or measure.is_large(cells[0].row, cells[-1].row))
-    return replace(ends, shape=FLAT) if law == CONSTANT and is_close else None
+        return replace(ends, result=SIGNIFICANT, shape=f"{relation} {growth.law}")
+    # All sizes together can show a constant, although the two ends alone vary too much.
+    is_close = not (may_have_extreme or measure.is_large(cells[0].row, cells[-1].row))
+    return replace(ends, shape=FLAT) if rate == CONSTANT and is_close else None
 
 
 def _find_deviating_middle(ends: MeasureEffect, cells: Sequence[TableCell]) -> MeasureEffect | None:
-    """Returns the effect with the middle cell added that is farthest from the first; None unless
-    the two ends are alike and some middle cell is not shown to be."""
+    """Returns the effect with the middle cell that is farthest from the first. That is needed only
+    if the two ends are alike, but some middle cell may differ from them; otherwise it returns
+    None."""
     measure, (first, *middle, last) = ends.measure, cells
     unlike = [cell for cell in middle if measure.test(first.row, cell.row) != SAME]
     if not (unlike and (ends.result == SAME or ends.is_constant)):
         return None
     farthest = max(unlike, key=lambda cell: abs(measure.value(cell.row) - measure.value(first.row)))
-    result = CHANCE if ends.result == SAME else ends.result
+    result = NOT_SIGNIFICANT if ends.result == SAME else ends.result
     return replace(ends, cells=[first, farthest, last], result=result)

@@ -27,7 +27,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.errors import UsageError
 from testbed.evaluation.effects import chosen_metrics, compared_measures
 from testbed.evaluation.effects.comparability import ALIKE, Mismatch, find_mismatches
-from testbed.evaluation.effects.compared_measures import CLEAR, COVERAGE, UNTESTED
+from testbed.evaluation.effects.compared_measures import COVERAGE, SIGNIFICANT, UNTESTED
 from testbed.evaluation.effects.comparison_table import Table, make_comparison_table
 from testbed.evaluation.effects.group_pairs import (
     Pair,
@@ -110,7 +110,7 @@ class Difference:
     @property
     def label(self) -> str:
         """The metric in words."""
-        if self.metric.startswith(("busiest_link", "busiest_router")):  # its head has no unit
+        if self.metric.startswith(("busiest_link", "busiest_router")):  # its heading has no unit
             return figures.name_metric(self.metric.replace("_packets", ""))
         return self.figure.head
 
@@ -167,17 +167,19 @@ def compare_groups(one: Group, other: Group, metrics: Sequence[str] = ()) -> Gro
         metrics = [*dict.fromkeys([*chosen_metrics.list_available_metrics(rows), *shown, *loads])]
         metrics = [name for name in metrics if len(equal_terms.list_host_shares(name, rows)) < 2]
     comparison = compare(one, other, metrics)
-    lacks = _describe_missing_metrics((one, other), metrics) if has_chosen_metrics else {}
-    if not comparison.rows and lacks.keys() >= {*metrics}:
+    missing = _describe_missing_metrics((one, other), metrics) if has_chosen_metrics else {}
+    if not comparison.rows and missing.keys() >= {*metrics}:
         listing = spelling.choose_spelling("`testbed list metrics`", "the manual's page on metrics")
-        raise UsageError(f"{'; '.join(lacks.values())}; {listing} explains what each one measures")
+        raise UsageError(
+            f"{'; '.join(missing.values())}; {listing} explains what each one measures"
+        )
     if not comparison.rows:
         raise UsageError(
             f"{one.name} and {other.name}: no comparable cells; choose runs with the same number "
             "of nodes, and at least two valid runs each"
         )
-    missing = tuple(lacks.values())
-    return replace(comparison, has_chosen_metrics=has_chosen_metrics, missing_metrics=missing)
+    reasons = tuple(missing.values())
+    return replace(comparison, has_chosen_metrics=has_chosen_metrics, missing_metrics=reasons)
 
 
 def _describe_missing_metrics(groups: Sequence[Group], metrics: Sequence[str]) -> dict[str, str]:
@@ -186,11 +188,11 @@ def _describe_missing_metrics(groups: Sequence[Group], metrics: Sequence[str]) -
         [
             r
             for r in cell_summary.summarize_cells(group.tables)
-            if group.has(r["cell"]) and figures.healthy(r)
+            if group.has(r["cell"]) and figures.count_valid_runs(r)
         ]
         for group in groups
     ]
-    lacks = {}
+    missing = {}
     for name in metrics:
         lacking = [
             (group.name, rows)
@@ -200,8 +202,8 @@ def _describe_missing_metrics(groups: Sequence[Group], metrics: Sequence[str]) -
         if lacking:
             side, rows = lacking[0]
             subject = "these runs" if len(lacking) > 1 else f"the runs of {side}"
-            lacks[name] = chosen_metrics.describe_lacking_metrics([name], rows, subject)
-    return lacks
+            missing[name] = chosen_metrics.describe_lacking_metrics([name], rows, subject)
+    return missing
 
 
 def compare(first: Group, second: Group, wanted: Sequence[str]) -> GroupDifferences:
@@ -262,7 +264,7 @@ def _make_pair_table(
         for effect in line.effects:
             if effect.result != UNTESTED and effect.measure.kind != COVERAGE:
                 metric = effect.measure.tested_figure(rows).metric
-                tests[pair, metric] = 1 - effect.level, effect.result == CLEAR
+                tests[pair, metric] = 1 - effect.level, effect.result == SIGNIFICANT
     return table, tests
 
 
@@ -296,7 +298,7 @@ def _test_pairs(
         for key, (alpha, differ) in table_tests.items()
         if key in p_values
     }
-    # As in Holm's procedure, a test that has found a difference passes its share on.
+    # As in Holm's procedure, a test that has found a difference passes on its error rate.
     rest = ALPHA - sum(step.alpha for step in steps.values() if not step.rejected)
     further = {key: p for key, p in p_values.items() if key not in steps}
     holm = estimates.holm([*further.values()], len(further), rest)
@@ -310,7 +312,7 @@ def _test_pairs(
 
 
 def _collect_samples(group: Group, wanted: Sequence[str]) -> dict[tuple[int, str], _Sample]:
-    """Summarizes the healthy runs or batches, by cell and metric. A metric is left out of a
+    """Summarizes the valid runs or batches, by cell and metric. A metric is left out of a
     cell where it has an infinite value, or fewer than two runs and samples."""
     samples = {}
     for frame, of in (
@@ -337,7 +339,7 @@ def _collect_samples(group: Group, wanted: Sequence[str]) -> dict[tuple[int, str
 
 
 def _has_infinite_value(group: Group, name: str) -> bool:
-    """Returns whether a healthy run of the group has an infinite value."""
+    """Returns whether a valid run of the group has an infinite value."""
     if name in PERCENTILES:
         rows = (row for row in cell_summary.summarize_cells(group.tables) if group.has(row["cell"]))
         return any(cell_row.get_entry(row, name).get("infinite") for row in rows)
@@ -348,7 +350,7 @@ def _has_infinite_value(group: Group, name: str) -> bool:
 
 
 def _find_cut_short_cells(group: Group, name: str) -> set[int]:
-    """Returns the cells with a healthy run whose value could still have grown."""
+    """Returns the cells with a valid run whose value could still have grown."""
     runs = metrics.per_run(group.tables)
     runs = runs[~runs["voided"].astype(bool)]
     if name not in runs:
@@ -369,8 +371,8 @@ def _assess_comparability(
         return {"note": "horizon_rounds cut the count short", "comparable": False}
     words = figures.figure(metric).counted(pair)
     mismatch = next(find_mismatches(metric, pair, alpha=ALPHA), None)
-    shares = equal_terms.list_host_shares(metric, pair)
-    hosts = f"to {shares[0]} of the hosts" if len(shares) == 1 else ""
+    fractions = equal_terms.list_host_shares(metric, pair)
+    hosts = f"to {fractions[0]} of the hosts" if len(fractions) == 1 else ""
     if equal_terms.is_in_seconds(metric) and mismatch in (None, Mismatch.ROUND_LENGTHS):
         no_interval = dict.fromkeys(percentile_entries.explain_missing_intervals(metric, pair))
         notes = filter(None, [equal_terms.describe_rounds_of_rows(pair), hosts, *no_interval])
@@ -389,7 +391,7 @@ def _estimate_difference(one: Estimate, other: Estimate, comparable: bool = True
     if math.isnan(one.se + other.se) or not comparable:
         return Estimate(other.value - one.value, math.nan)
     gap = estimates.combine([-1.0, 1.0], [one, other])
-    # Without scatter, the test would take a rounding error for a difference.
+    # Without variance, the test would take a rounding error for a difference.
     return replace(gap, value=0.0) if math.isclose(one.value, other.value) else gap
 
 

@@ -1,7 +1,7 @@
-"""Finds the cells that no rival beats in some metrics: the Pareto front.
+"""Finds the cells that no other cell beats in some metrics: the Pareto front.
 
-A cell beats a rival if its means are worse in no metric, and its advantage in one of them is no
-chance. So cells that differ only by chance are all on the front.
+A cell beats another if its means are worse in no metric, and significantly better in one. So cells
+without a significant difference are all on the front.
 """
 
 import math
@@ -16,10 +16,10 @@ from testbed.evaluation.rows.cell_summary import LEVEL
 from testbed.evaluation.rows.figures import Mean
 
 
-class Rival(NamedTuple):
+class Candidate(NamedTuple):
     row: Row
     means: Mapping[str, Mean]
-    """By metric. A lower bound is a mean without scatter."""
+    """By metric. A lower bound is a mean without variance."""
     lower_bounds: frozenset[str] = frozenset()
     """The metrics whose means are only lower bounds, because some runs did not finish."""
 
@@ -29,24 +29,26 @@ def get_cost_sign(metric: str) -> int:
     return {"less": 1, "more": -1, "neither": 0}[traits(metric).better]
 
 
-def find_unbeaten(rivals: Sequence[Rival]) -> list[bool]:
-    """Returns for each rival whether no other one beats it. All have the same metrics, and each of
-    these has a better direction."""
-    signs = {metric: get_cost_sign(metric) for rival in rivals[:1] for metric in rival.means}
+def find_unbeaten(candidates: Sequence[Candidate]) -> list[bool]:
+    """Returns for each candidate whether no other one beats it. All must have the same metrics, and
+    for each metric it must be known whether higher or lower values are better."""
+    signs = {
+        metric: get_cost_sign(metric) for candidate in candidates[:1] for metric in candidate.means
+    }
     costs = [
-        rival._replace(
-            means={name: _convert_to_cost(rival.means[name], signs[name]) for name in signs}
+        candidate._replace(
+            means={name: _convert_to_cost(candidate.means[name], signs[name]) for name in signs}
         )
-        for rival in rivals
+        for candidate in candidates
     ]
-    return [not any(_beats(other, rival) for other in costs) for rival in costs]
+    return [not any(_beats(other, candidate) for other in costs) for candidate in costs]
 
 
 def _convert_to_cost(mean: Mean, sign: int) -> Mean:
     return mean if sign > 0 else replace(mean, value=-mean.value, low=-mean.high, high=-mean.low)
 
 
-def _beats(winner: Rival, loser: Rival) -> bool:
+def _beats(winner: Candidate, loser: Candidate) -> bool:
     pairs = [(mean, loser.means[metric]) for metric, mean in winner.means.items()]
     return (
         not winner.lower_bounds

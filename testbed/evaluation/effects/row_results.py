@@ -6,14 +6,15 @@ from dataclasses import replace
 
 from testbed.evaluation.rows import cell_row, figures, load_metric
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import Figures, healthy
+from testbed.evaluation.rows.figures import Figures, count_valid_runs
 
 
 def choose_figures(rows: Sequence[Row]) -> Figures:
     """Returns the figures that a headline states. If the topic is flipped bits or failure reports,
-    no row has usable figures on it, and some row missed hosts, then missed hosts are the topic."""
+    but no row has usable figures on it and some row missed hosts, the topic becomes the missed
+    hosts."""
     shown, rows = figures.of(rows), [*filter(figures.has_result, rows)]
-    if shown.topic is None:  # a cell without a receiver has no share of deliveries
+    if shown.topic is None:  # a cell without a receiver has no fraction of deliveries
         shown = figures.of(rows := [*filter(figures.has_receiver, rows)] or rows)
     if shown.topic and not shown.time:  # a cell in which nothing arrived has no time
         timed = [row for row in rows if any(name in row for name in shown.topic.times)]
@@ -37,7 +38,7 @@ def has_figures(row: Row, shown: Figures) -> bool:
     if, for example, faults left no receiver."""
     if cell_row.is_detector(row) or shown.topic is None:
         return cell_row.is_detector(row)
-    is_of_minority = 2 * figures.figure(shown.topic.metric).mean(row).runs <= healthy(row)
+    is_of_minority = 2 * figures.figure(shown.topic.metric).mean(row).runs <= count_valid_runs(row)
     if shown.topic is figures.MEMBERS:  # a detector is right to ignore short outages
         # Of a single multicast with hosts that were only cut off, the missed hosts say more.
         away = figures.removed(row) if cell_row.is_stream(row) else figures.hosts("dead", row)
@@ -56,6 +57,6 @@ def has_figures(row: Row, shown: Figures) -> bool:
 
 
 def has_failed(row: Row, shown: Figures) -> bool:
-    """Returns whether a run fell short in the topic of `shown`: it missed a host or a failure
-    report, or left outdated or wrong data. Always false for a load."""
+    """Returns whether a run missed a host or a failure report, or left outdated or wrong data,
+    depending on the topic of `shown`. Always false for a load."""
     return bool(shown.topic and shown.topic.best is not None and not shown.is_whole(row))

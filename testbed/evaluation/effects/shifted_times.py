@@ -1,5 +1,5 @@
-"""Times that polling makes too long, or that ignored rates make too short: whether that shift
-decides a comparison, and the warnings about it."""
+"""Tests whether a known error in a time could decide a comparison. Polling makes times too long,
+and virtual time makes them too short, because it ignores the links' rates."""
 
 from collections.abc import Sequence
 
@@ -8,12 +8,13 @@ from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.figures import Figure, Mean
 
 
-def depends_on_polling(figure: Figure, rows: Sequence[Row], share: float, alpha: float) -> bool:
+def depends_on_polling(figure: Figure, rows: Sequence[Row], fraction: float, alpha: float) -> bool:
     """Returns whether the polling delay may decide a comparison of times. It may if it exceeds this
-    `share` of a time, or if the first and last row differ at level `alpha` only with that delay."""
+    `fraction` of a time, or if the first and last row differ at level `alpha` only with that
+    delay."""
     if not any(_get_polling_delay(figure, row) for row in rows):
         return False
-    if any(_get_polling_delay(figure, row) > share * figure.mean(row).value for row in rows):
+    if any(_get_polling_delay(figure, row) > fraction * figure.mean(row).value for row in rows):
         return True
     faster, slower = sorted((rows[0], rows[-1]), key=lambda row: figure.mean(row).value)
     gap = _get_polling_delay(figure, slower)

@@ -1,8 +1,8 @@
-"""The main cells of a run: those that differ only in the setting that varied.
+"""Selects the main cells of a result, which differ in only one setting.
 
 If several settings varied, the protocol and its options come first, then the loss, then the size.
-The others are held: at the largest size, and at the middle loss. The report page plays the
-epidemics of these cells first.
+The others are fixed at the largest size and at the middle loss. The HTML report animates these
+cells first.
 """
 
 from collections.abc import Sequence
@@ -14,7 +14,7 @@ from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.cell_summary import names
 from testbed.evaluation.rows.figures import has_result
 
-_HELD = ("nodes", "loss_ratio")
+_FIXED_SETTINGS = ("nodes", "loss_ratio")
 
 
 @dataclass(frozen=True)
@@ -42,9 +42,11 @@ def find_main_cells(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | 
     ]
     if not named:
         return None
-    named = _hold_size_and_loss(named)
+    named = _fix_size_and_loss(named)
     kept = [row for _, row in named]
-    differ = [key for key in _HELD if len({cell_row.get_field(row, key) for row in kept}) > 1]
+    differ = [
+        key for key in _FIXED_SETTINGS if len({cell_row.get_field(row, key) for row in kept}) > 1
+    ]
     loss = row_settings.describe_shared_loss(kept, rows)
     if series := _find_numeric_series(kept, swept, loss):
         return series
@@ -54,7 +56,7 @@ def find_main_cells(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | 
     return Varied(kept, [name for name, _ in named], values, loss=loss)
 
 
-def _hold_size_and_loss(named: list[tuple[str, Row]]) -> list[tuple[str, Row]]:
+def _fix_size_and_loss(named: list[tuple[str, Row]]) -> list[tuple[str, Row]]:
     """Narrows (name, row) pairs to the largest size that all share, if names or losses differ; and
     to the middle loss that all share, if names differ."""
     several = len({name for name, _ in named}) > 1

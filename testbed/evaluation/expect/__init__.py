@@ -1,1 +1,2 @@
-"""Evaluates and describes a user's claims across cells. Start at `user_claims`."""
+"""Tests a user's claims across cells, and suggests remedies for open ones. Start at
+`user_claims`."""

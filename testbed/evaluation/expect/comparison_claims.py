@@ -1,4 +1,4 @@
-"""Judges the comparisons that a user claims, such as `traffic <= 0.7 * push`.
+"""Tests the comparisons that a user claims, such as `traffic <= 0.7 * push`.
 
 Each protocol gets a verdict, from the summary rows. So a sweep, a script's runs and a stored result
 are tested alike. `stats/ratio_tests.py` has the rule. It needs a fixed sample, so runs that were
@@ -17,7 +17,7 @@ from testbed.analysis.stats import ratio_tests
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, combine
 from testbed.analysis.stats.ratio_tests import PairTest, Side
 from testbed.evaluation.effects import baseline_choice, chosen_metrics, compared_measures, contrasts
-from testbed.evaluation.effects.axes import RIVALS, Grid, TableCell, group_by
+from testbed.evaluation.effects.axes import BY_PROTOCOL, Grid, TableCell, group_by
 from testbed.evaluation.effects.comparability import ALIKE, choose_coverage
 from testbed.evaluation.expect import remedy_text, series_obstacles, unequal_sides
 from testbed.evaluation.expect.remedy_text import Advise
@@ -35,7 +35,7 @@ from testbed.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
 
 _UNDECIDED = PairTest(1.0, 1.0)
 _MAX_FACTOR = 8
-"""The advice is for at most so many times the runs. A further step can follow."""
+"""A remedy multiplies the runs by at most this factor. Another remedy can follow it."""
 _MAX_RUNS = 1000
 """If a narrow interval needs more runs than these, the ratio is at the limit."""
 _NOT_SIGNIFICANT = "that is not significant at the level that the table's many comparisons require"
@@ -66,7 +66,7 @@ class _Ratio:
 
 @dataclass(frozen=True)
 class _Pair:
-    """A cell that a claim is about, held against its baseline."""
+    """A cell that a claim is about, compared with its baseline."""
 
     cells: Sequence[Evidence]
     """The cell, and its baseline if it has one."""
@@ -127,7 +127,9 @@ def _make_pairs(grid: Grid, name: str) -> Iterator[_Pair]:
         for cell in own_cells
     }
     claimed = [[other, cell] for cell in own_cells for other in partners[cell]]
-    clear = _select_clear_pairs(grid, entries[own_cells[0]]["metric"], claimed) if claimed else []
+    significant = (
+        _select_significant_pairs(grid, entries[own_cells[0]]["metric"], claimed) if claimed else []
+    )
     for alike in group_by(own_cells, lambda cell: cell.row["protocol"]):
         # A suggested claim on fewer hosts must suit all cells of the verdict.
         least = {"min_coverage": min(entries[c].get("min_coverage", 0) for c in alike + baselines)}
@@ -143,7 +145,8 @@ def _make_pairs(grid: Grid, name: str) -> Iterator[_Pair]:
                 against = f" against the runs {names[other]}" if partners[cell][1:] else ""
                 cells = [own, Evidence(other.row, entries[other], names[other])]
                 yield _test_pair(
-                    _Pair(cells, (where + against).strip()), is_clear=[other, cell] in clear
+                    _Pair(cells, (where + against).strip()),
+                    is_significant=[other, cell] in significant,
                 )
 
 
@@ -162,12 +165,12 @@ def _name_cells(cells: Sequence[TableCell], axes: Sequence[str]) -> Iterator[str
 
 
 def _find_obstacle(cells: Sequence[Evidence], bound: Bound) -> Flaw | None:
-    """Returns why a pair cannot be tested. A doubt about either mean is an obstacle, because an
-    error in one works against an error in the other."""
+    """Returns why a pair cannot be tested. If either mean is unreliable, the ratio could be wrong
+    in both directions, so it can neither support nor refute the claim."""
     obstacle = next(series_obstacles.find_obstacles(cells), None)
     obstacle = obstacle or next(series_obstacles.find_too_few_runs(cells), None)
-    if not obstacle and (doubts := series_obstacles.list_doubts(cells)):
-        obstacle = Flaw("; ".join(doubts), remedy=series_obstacles.join_remedies(cells))
+    if not obstacle and (problems := series_obstacles.list_unreliability_reasons(cells)):
+        obstacle = Flaw("; ".join(problems), remedy=series_obstacles.join_remedies(cells))
     if obstacle:
         return Flaw(
             obstacle.reason, remedy=unequal_sides.complete_change(obstacle.remedy, cells, bound)
@@ -175,9 +178,9 @@ def _find_obstacle(cells: Sequence[Evidence], bound: Bound) -> Flaw | None:
     return obstacle
 
 
-def _test_pair(pair: _Pair, *, is_clear: bool) -> _Pair:
-    """Returns the pair with its test, or with the obstacle to a test. `is_clear` says whether the
-    table finds a significant difference between the two means."""
+def _test_pair(pair: _Pair, *, is_significant: bool) -> _Pair:
+    """Returns the pair with its test, or with the obstacle to a test. `is_significant` says whether
+    the table finds a significant difference between the two means."""
     cells, bound = pair.cells, Bound(**pair.cells[0].entry["claim"])
     rows = [cell.row for cell in cells]
     if obstacle := _find_obstacle(cells, bound):
@@ -193,8 +196,8 @@ def _test_pair(pair: _Pair, *, is_clear: bool) -> _Pair:
     test = PairTest(*map(max, compare(own, ratio.baseline), compare(ratio.own, baseline)))
     if min(compare(ratio.own, ratio.baseline)) <= ALPHA / 2 < min(test):
         return replace(pair, obstacle=IGNORED_RATES)
-    # A limit at or beyond 1 is passed only by means that differ, and the table must agree on that.
-    if not is_clear:
+    # A verdict that implies unequal means needs the table's test to be significant, too.
+    if not is_significant:
         is_above = ratio.value > 1
         if (factor >= 1) if is_above else (factor <= 1 and not math.isclose(ratio.value, 1)):
             test = test._replace(**{"p_refute" if is_above == upper else "p_support": 1.0})
@@ -246,7 +249,7 @@ def make_side(mean: figures.Mean) -> Side:
     return Side(down, up, mean.samples)
 
 
-def _select_clear_pairs(
+def _select_significant_pairs(
     grid: Grid, metric: str, pairs: list[list[TableCell]]
 ) -> list[list[TableCell]]:
     """Returns the pairs whose means differ significantly by the table's own test, with its
@@ -257,14 +260,16 @@ def _select_clear_pairs(
         return []
     rows = [cell.row for cell in cells]
     shown = figures.of(rows)
-    usual = compared_measures.choose_measures(rows, shown, has_misses=False)
-    columns = chosen_metrics.choose_columns(rows, shown, usual)
+    defaults = compared_measures.choose_measures(rows, shown, has_misses=False)
+    columns = chosen_metrics.choose_columns(rows, shown, defaults)
     measure = next(each for each in columns if each.figure.metric == metric)
     in_table = baseline_choice.find_pairs(grid, cells, lambda _: 0)
     family = in_table if all(pair in in_table for pair in pairs) else pairs
-    tests = max(each.tests for each in contrasts.find_effects(measure, RIVALS, family))
+    tests = max(each.tests for each in contrasts.find_effects(measure, BY_PROTOCOL, family))
     return [
-        [a, b] for a, b in pairs if measure.test(a.row, b.row, tests) == compared_measures.CLEAR
+        [a, b]
+        for a, b in pairs
+        if measure.test(a.row, b.row, tests) == compared_measures.SIGNIFICANT
     ]
 
 
@@ -275,12 +280,12 @@ def _evaluate_protocol(
     would decide it. `among` counts the pairs of all protocols; `kind` names the kind of run."""
     bound = Bound(**pairs[0].cells[0].entry["claim"])
     [(_, factor)] = list_limits(bound)
-    held, refuting, failing = _split_pairs(pairs, among)
+    supporting, refuting, failing = _split_pairs(pairs, among)
     worst = _find_worst_pair(failing or pairs, bound)
     obstacle = worst.obstacle
     notes = [*worst.notes, *_describe_coverages([worst] if failing else pairs, bound.metric)]
     [verdict] = decide([_make_finding(pairs, worst, among, kind, notes)], {})
-    reasons = [f"it holds {_name_pairs(held)}"] if held and failing else []
+    reasons = [f"it holds {_name_pairs(supporting)}"] if supporting and failing else []
     if obstacle:
         return replace(verdict, reasons=(obstacle.reason, *reasons)), obstacle.remedy
     assert worst.ratio is not None
@@ -348,11 +353,13 @@ def _split_pairs(
 ) -> tuple[list[_Pair], list[_Pair], list[_Pair]]:
     """Returns three lists: the supporting, the refuting and the failing pairs. Failing are the
     refuting pairs or, if there are none, all pairs that do not support the claim."""
-    held = [pair for pair in pairs if ratio_tests.join_tests([pair.test], among).p_support <= ALPHA]
+    supporting = [
+        pair for pair in pairs if ratio_tests.join_tests([pair.test], among).p_support <= ALPHA
+    ]
     refuting = [
         pair for pair in pairs if ratio_tests.join_tests([pair.test], among).p_refute <= ALPHA
     ]
-    return held, refuting, refuting or [pair for pair in pairs if pair not in held]
+    return supporting, refuting, refuting or [pair for pair in pairs if pair not in supporting]
 
 
 def _find_worst_pair(pairs: Sequence[_Pair], bound: Bound) -> _Pair:

@@ -1,4 +1,4 @@
-"""Judges the laws of growth that a user claims, such as `rounds_to_all = O(log N)`.
+"""Tests the growth rates that a user claims, such as `rounds_to_all = O(log N)`.
 
 Each series of sizes in the table gets a verdict, from the very means that the table shows. So a
 sweep, a script's runs and a stored result are tested alike. `stats/growth_tests.py` has the rule.
@@ -31,25 +31,26 @@ from testbed.verdicts.verdict import BOUND, INCONCLUSIVE, Curve, Finding, Verdic
 def evaluate_growth_rates(
     rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = remedy_text.describe_remedy
 ) -> list[Verdict]:
-    """Returns a verdict for each claimed law and each series of sizes among the summary rows."""
+    """Returns a verdict for each claimed growth rate and each series of sizes among the summary
+    rows."""
     verdicts = []
-    metrics = {law["bound"]: law["metric"] for row in rows for law in row.get("laws", ())}
-    for law, metric in metrics.items():
+    metrics = {rate["bound"]: rate["metric"] for row in rows for rate in row.get("laws", ())}
+    for rate, metric in metrics.items():
         kinds = run_kinds.select_kinds_with_metric(
-            [row for row in rows if _find_entry(row, law)], metric
+            [row for row in rows if _find_entry(row, rate)], metric
         )
         for kind, own in kinds.items():
             for settings, series in split_series(Grid(own, swept)):
                 name = " ".join(_name_series(settings, kind if len(kinds) > 1 else ""))
                 cells = [
-                    Evidence(r, _find_entry(r, law), f"with {r['nodes']:,} hosts") for r in series
+                    Evidence(r, _find_entry(r, rate), f"with {r['nodes']:,} hosts") for r in series
                 ]
                 verdicts.append(_evaluate_series(cells, name, settings, advise))
     return verdicts
 
 
-def _find_entry(row: Row, law: str) -> Mapping[str, Any]:
-    return next((each for each in row.get("laws", ()) if each["bound"] == law), {})
+def _find_entry(row: Row, rate: str) -> Mapping[str, Any]:
+    return next((each for each in row.get("laws", ()) if each["bound"] == rate), {})
 
 
 def split_series(grid: Grid) -> Iterator[tuple[dict[str, Any], list[Row]]]:
@@ -93,15 +94,15 @@ def _evaluate_series(
     cells: Sequence[Evidence], name: str, settings: Mapping[str, Any], advise: Advise
 ) -> Verdict:
     rows, entries = [cell.row for cell in cells], [cell.entry for cell in cells]
-    bound, metric, law = (entries[0][key] for key in ("bound", "metric", "law"))
+    bound, metric, rate = (entries[0][key] for key in ("bound", "metric", "law"))
     figure = figures.figure(metric)
     means = {row["nodes"]: replace(figure, factor=1.0).mean(row).estimate for row in rows}
     growth, obstacle = Growth(means), next(_find_obstacles(cells), None)
-    doubts = series_obstacles.list_doubts(cells)
+    problems = series_obstacles.list_unreliability_reasons(cells)
     tested = [cell for cell in cells if cell.row["nodes"] in growth_laws.choose_tested_sizes(means)]
     decision, factor, uncertain = growth_tests.Decision(growth_tests.OPEN), 0.0, list[int]()
     if not obstacle:
-        decision, factor, uncertain = _test_means(means, law, tested)
+        decision, factor, uncertain = _test_means(means, rate, tested)
     runs = sum(row["runs"] for row in rows)
     finding = Finding(
         claim=BOUND,
@@ -115,30 +116,30 @@ def _evaluate_series(
         p_support=decision.p if decision.word == growth_tests.HOLDS else 1.0,
         p_refute=decision.p if decision.word == growth_tests.REFUTED else 1.0,
         blocks=(obstacle.reason,) if obstacle else (),
-        doubts=tuple(doubts),
-        refutation=_describe_refutation(means, decision, doubts),
+        doubts=tuple(problems),
+        refutation=_describe_refutation(means, decision, problems),
         notes=() if obstacle else _note_missed_hosts(metric, rows),
         runs=runs,
         voided=sum(row["voided"] for row in rows),
         evidence=entries[0]["evidence"],
         clock=entries[0]["clock"],
         shown=_format_end_means(figure, rows),
-        curves=() if obstacle else _make_law_curves(means, law, metric, name),
+        curves=() if obstacle else _make_growth_curves(means, rate, metric, name),
         details=tuple(_describe_cell(cell, name, tested, uncertain) for cell in cells),
-        needed_runs=0 if doubts else math.ceil(factor * runs),
+        needed_runs=0 if problems else math.ceil(factor * runs),
     )
     [verdict] = decide([finding], {})
     if verdict.verdict != INCONCLUSIVE:
         return verdict
     if obstacle:
         reasons, change = [obstacle.reason], obstacle.remedy
-    elif doubts:
-        reasons, change = doubts, series_obstacles.join_remedies(cells)
+    elif problems:
+        reasons, change = problems, series_obstacles.join_remedies(cells)
     elif factor:
         reasons = [decision.reason, f"about {verdict.needed_runs:,} runs in all may decide"]
-        change = _add_runs(rows, law, factor, uncertain)
+        change = _add_runs(rows, rate, factor, uncertain)
     else:
-        reasons, change = [decision.reason], _add_sizes(rows, law)
+        reasons, change = [decision.reason], _add_sizes(rows, rate)
     return replace(verdict, reasons=tuple(reasons), remedy=advise(change, rows) if change else "")
 
 
@@ -148,10 +149,11 @@ def _note_missed_hosts(metric: str, rows: Sequence[Row]) -> tuple[str, ...]:
 
 
 def _test_means(
-    means: growth_tests.Means, law: str, tested: Sequence[Evidence]
+    means: growth_tests.Means, rate: str, tested: Sequence[Evidence]
 ) -> tuple[growth_tests.Decision, float, list[int]]:
-    """Returns the decision on a law, the factor by which the runs must grow to decide it, and the
-    sizes that need them. The factor is 0 if the law is decided, or more runs would not help."""
+    """Returns the decision on a growth rate, the factor by which the runs must grow to decide it,
+    and the sizes that need them. The factor is 0 if the growth rate is decided, or more runs would
+    not help."""
     least = growth_tests.count_min_runs(is_saturated=figures.is_saturated([tested[0].row]))
     figure = figures.figure(tested[0].entry["metric"])
     fewest = min(tested, key=lambda cell: figure.mean(cell.row).samples)
@@ -159,11 +161,11 @@ def _test_means(
         reason = f"too few independent runs {fewest.where}"
         decision = growth_tests.Decision(growth_tests.OPEN, reason=reason)
         return decision, least / max(1, samples), [cell.row["nodes"] for cell in tested]
-    decision = growth_tests.judge(means, law)
+    decision = growth_tests.judge(means, rate)
     if decision.word != growth_tests.OPEN or decision.hosts:
         return decision, 0, []
-    factor = growth_tests.estimate_run_factor(means, law)
-    return decision, factor, growth_tests.list_uncertain_sizes(means, law) if factor else []
+    factor = growth_tests.estimate_run_factor(means, rate)
+    return decision, factor, growth_tests.list_uncertain_sizes(means, rate) if factor else []
 
 
 def _describe_cell(
@@ -177,12 +179,13 @@ def _describe_cell(
 
 
 def _describe_refutation(
-    means: growth_tests.Means, decision: growth_tests.Decision, doubts: Sequence[str]
+    means: growth_tests.Means, decision: growth_tests.Decision, problems: Sequence[str]
 ) -> str:
-    """Names the slowest law that holds in place of a refuted one, or says that none is shown to.
-    If the next slower law is open, it is named too, because it may be the true one."""
+    """Names the slowest growth rate that holds in place of a refuted one, or says that none is
+    shown to. If the next slower growth rate is open, it is named too, because it may be the true
+    one."""
     slowest = growth_tests.find_slowest(means) if decision.word == growth_tests.REFUTED else ""
-    if doubts or not slowest:
+    if problems or not slowest:
         return "no other growth rate was confirmed"
     slower = growth_laws.LAWS[max(growth_laws.LAWS.index(slowest) - 1, 0)]
     if growth_tests.judge(means, slower).word == growth_tests.OPEN:
@@ -205,48 +208,48 @@ def _format_mean(value: float) -> str:
 
 
 def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Flaw]:
-    """Yields the reasons why a series of sizes cannot decide a growth law. Use only the first: each
-    check relies on the checks before it."""
+    """Yields the reasons why a series of sizes cannot decide a growth rate. Use only the first:
+    each check relies on the checks before it."""
     yield from series_obstacles.find_obstacles(cells)
     sizes = [cell.row["nodes"] for cell in cells]
     if len({*sizes}) < len(sizes):
         yield Flaw("several cells have the same size and settings")
     if lack := growth_laws.explain_too_few_sizes(sizes):
-        rows, law = [cell.row for cell in cells], cells[0].entry["law"]
-        yield Flaw(lack, remedy=_add_sizes(rows, law))
+        rows, rate = [cell.row for cell in cells], cells[0].entry["law"]
+        yield Flaw(lack, remedy=_add_sizes(rows, rate))
     for obstacle in series_obstacles.find_too_few_runs(cells):
         if obstacle.remedy and "concurrent" in obstacle.remedy.settings:  # more runs would not help
             yield obstacle
 
 
-def _add_runs(rows: Sequence[Row], law: str, factor: float, uncertain: Sequence[int]) -> Change:
+def _add_runs(rows: Sequence[Row], rate: str, factor: float, uncertain: Sequence[int]) -> Change:
     """Returns the change that multiplies the runs of the `uncertain` sizes by `factor`, and adds
     any sizes that the growth rate still needs."""
     fewest = min(row["runs"] for row in rows if row["nodes"] in uncertain)
     settings = {"repeats": math.ceil(more_runs_advice.RESERVE * factor * fewest)}
     sizes = [row["nodes"] for row in rows]
-    if growth_laws.complete_sizes(sizes, law) == sizes:
+    if growth_laws.complete_sizes(sizes, rate) == sizes:
         return Change("Add runs", settings)
-    return Change("Add sizes and runs", {**_add_sizes(rows, law).settings, **settings})
+    return Change("Add sizes and runs", {**_add_sizes(rows, rate).settings, **settings})
 
 
-def _add_sizes(rows: Sequence[Row], law: str) -> Change:
-    """Returns the change that adds the sizes which a law needs, or else a larger one."""
+def _add_sizes(rows: Sequence[Row], rate: str) -> Change:
+    """Returns the change that adds the sizes which a growth rate needs, or else a larger one."""
     sizes, smallest = [row["nodes"] for row in rows], rows[0]
     enough = growth_laws.complete_sizes(
-        sizes, law, smallest["subnets"], smallest.get("fan_out") or 0
+        sizes, rate, smallest["subnets"], smallest.get("fan_out") or 0
     )
     added = [nodes for nodes in enough if nodes not in sizes] or [4 * max(sizes)]
     return Change("Add sizes" if added[1:] else "Add a size", {"nodes": added})
 
 
-def _make_law_curves(
-    means: growth_tests.Means, law: str, metric: str, name: str
+def _make_growth_curves(
+    means: growth_tests.Means, rate: str, metric: str, name: str
 ) -> tuple[Curve, ...]:
-    if not (line := growth_tests.fit_line(means, law)):
+    if not (line := growth_tests.fit_line(means, rate)):
         return ()
     between = dict.fromkeys(map(round, np.geomspace(min(means), max(means), 16)))
-    label = f"{law} fitted to the smaller sizes"
+    label = f"{rate} fitted to the smaller sizes"
     return (
         curves.make_curve(
             figures.name_metric(metric), {**between, **means}, label, line, name=name

@@ -1,4 +1,5 @@
-"""Words what would decide an open claim. `evaluation/expect/remedy_commands.py` makes commands."""
+"""Describes the change that would decide an open claim. `remedy_commands` turns it into a
+command."""
 
 import shlex
 from collections.abc import Callable, Mapping, Sequence
@@ -17,7 +18,7 @@ _METHODS = {"core_load": "measure_load", "latency": "measure_spread"}
 
 
 Advise = Callable[[Change, Sequence[Row]], str]
-"""Words a change to the cells with these rows as a remedy."""
+"""A function that describes a change to the cells with these rows, as a remedy."""
 
 
 def describe_remedy(change: Change, rows: Sequence[Row]) -> str:

@@ -1,4 +1,4 @@
-"""Finds the reasons why the means of some cells cannot decide a law or a comparison."""
+"""Finds the reasons why the means of some cells cannot decide a growth rate or a comparison."""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -33,12 +33,12 @@ _DETAILS = (
     "round_s",
 )
 _ROUND_COVERAGES = (0.999, 0.99, 0.95, 0.9, 0.8, 0.7, 0.6, 0.5)
-_OF_ONE_SIDE = (Mismatch.WINDOWS, Mismatch.PARTIAL_COST, Mismatch.COVERAGE, Mismatch.IGNORED_RATES)
+_ONE_SIDED = (Mismatch.WINDOWS, Mismatch.PARTIAL_COST, Mismatch.COVERAGE, Mismatch.IGNORED_RATES)
 """In a comparison, `unequal_sides` or the test of the ratio handles these."""
 
 
 class Evidence(NamedTuple):
-    """One cell's part in a claim."""
+    """One cell that a claim is tested on."""
 
     row: Row
     entry: Mapping[str, Any]
@@ -82,12 +82,12 @@ def find_too_few_runs(cells: Sequence[Evidence]) -> Iterator[Flaw]:
             yield Flaw(f"too few independent runs {where}", remedy=more)
 
 
-def list_doubts(cells: Sequence[Evidence]) -> list[str]:
-    """Returns the doubts that keep these cells from supporting a claim."""
-    doubts = [doubt for cell in cells for doubt in cell.entry["doubts"]]
+def list_unreliability_reasons(cells: Sequence[Evidence]) -> list[str]:
+    """Returns the reasons why these cells cannot support a claim, although they may refute it."""
+    problems = [problem for cell in cells for problem in cell.entry["doubts"]]
     if any(cell.row.get("runs_before_fault") for cell in cells):
-        doubts.append(BEFORE_FAULT)
-    return [*dict.fromkeys(doubts)]
+        problems.append(BEFORE_FAULT)
+    return [*dict.fromkeys(problems)]
 
 
 def describe_cell(cell: Evidence, series: str) -> dict[str, Any]:
@@ -199,5 +199,5 @@ def _check_comparability(rows: Sequence[Row], bound: Bound) -> Iterator[Flaw]:
         Mismatch.IGNORED_RATES: IGNORED_RATES.remedy,
     }
     for mismatch in find_mismatches(bound.metric, rows):
-        if not (bound.baseline and mismatch in _OF_ONE_SIDE):
+        if not (bound.baseline and mismatch in _ONE_SIDED):
             yield Flaw(str(mismatch), remedy=changes.get(mismatch))

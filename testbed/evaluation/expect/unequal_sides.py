@@ -1,7 +1,7 @@
 """Finds the side of a comparison whose mean is too low, and the change that corrects it.
 
-A protocol that never stops is counted only until the run ends, and one that gives up early skips
-the slowest hosts. Such a side can lose a comparison, but cannot win it.
+A protocol that never stops is counted only until the run ends, and one that stops early skips the
+slowest hosts. Such a side can be shown to be higher than the other, but not to be lower.
 """
 
 import math
@@ -19,7 +19,7 @@ from testbed.verdicts.bounds.censoring import SENDS_TO_ALL
 from testbed.verdicts.bounds.flaws import Bias, Flaw
 from testbed.verdicts.bounds.remedies import Change, change_metric, find_total_for_rate
 
-_WEAKER = "Test a weaker claim, up to the last delivery"
+_WEAKER_CLAIM = "Test a weaker claim, up to the last delivery"
 
 
 def find_biased_side(cells: Sequence[Evidence], bound: Bound) -> tuple[Row, Flaw] | None:
@@ -84,7 +84,7 @@ def complete_change(
         if biased_side := find_biased_side(cells, bound):
             _, flaw = biased_side
             return flaw.remedy
-        return change_metric(_WEAKER, bound, "traffic_to_last")
+        return change_metric(_WEAKER_CLAIM, bound, "traffic_to_last")
     if not change or change.experiment:
         return change
     if equal_terms.depends_on_stopping(bound.metric):
@@ -107,9 +107,9 @@ def _suggest_equal_count(endless: Row, rows: Sequence[Row], bound: Bound) -> Cha
     if rule := _find_rule_for_pair(rows):
         return Change(f"Give {endless['protocol']} a stopping rule", rule)
     if metric == figures.LOAD and load_metric.has_crossings(rows):
-        return change_metric(_WEAKER, bound, load_metric.CROSSINGS)
+        return change_metric(_WEAKER_CLAIM, bound, load_metric.CROSSINGS)
     if metric == "traffic" and not comparability.find_lower_coverage(rows):
-        return change_metric(_WEAKER, bound, "traffic_to_last")
+        return change_metric(_WEAKER_CLAIM, bound, "traffic_to_last")
     total = find_total_for_rate(metric)
     if traits(metric).kind == "rate" and all(total in row for row in rows):
         return change_metric("Test a different claim, on the packets per multicast", bound, total)

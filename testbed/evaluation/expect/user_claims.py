@@ -31,7 +31,8 @@ from testbed.verdicts.verdict import BOUND, Finding, Verdict, decide
 
 
 class TrialVerdicts(NamedTuple):
-    """What the verdicts need from one run directory, so that a sweep need not keep its tables."""
+    """The verdicts on the thresholds of one run directory, with what `combine_trials` needs to know
+    about it. So a sweep need not keep its tables."""
 
     claims: Sequence[Bound]
     on_numbers: Sequence[Verdict]
@@ -54,7 +55,7 @@ def select_numeric_bounds(verdicts: Iterable[Verdict]) -> list[Verdict]:
 def evaluate_series(
     rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = remedy_text.describe_remedy
 ) -> list[Verdict]:
-    """Returns the verdicts on laws and comparisons, which span several summary rows."""
+    """Returns the verdicts on growth rates and comparisons, which span several summary rows."""
     return [
         *growth_claims.evaluate_growth_rates(rows, swept, advise),
         *comparison_claims.evaluate_comparisons(rows, swept, advise),
@@ -91,14 +92,14 @@ def combine_trials(
     verdicts = evaluate_series(rows, swept, advise) + remedy_text.add_bound_remedies(
         on_numbers, rows, advise
     )
-    judged = [
+    results = [
         set_limit(Bound(**each["claim"])) for verdict in verdicts for each in verdict.details[:1]
     ]
     claims = dict.fromkeys(each for trial in trials for each in trial.claims)
     ran = {each for trial in trials for each in trial.configurations}
     for bound in claims:
         evidence = trials[0].evidence
-        if bound not in judged:
+        if bound not in results:
             reason = "this claim applies to none of the result's cells"
             verdicts.append(_make_open_verdict(bound, bound.cells or "all", reason, rows, evidence))
             continue

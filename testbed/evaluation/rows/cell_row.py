@@ -1,9 +1,10 @@
-"""The summary of one cell, which all tables, sentences and general plots are made from.
+"""Defines the row that summarizes one cell. All tables, sentences and general plots are made from
+rows.
 
-`cell_summary.summarize_cells` makes the rows. They are plain dictionaries, which users' programs
-read, too. Besides the fields of `Row`, a row has an `Entry` under the name of each metric that
-applies to its cell. Users choose the names of their settings, so these are never keys of a row.
-Only `flatten` joins the two, for the forms that users read.
+`cell_summary.summarize_cells` makes them. They are plain dictionaries, which users' programs read,
+too. Besides the fields of `Row`, a row has an `Entry` under the name of each metric that applies to
+its cell. A user's setting could have the same name as a field, so settings are stored apart. Only
+`flatten` joins the two, for the output that users read.
 """
 
 from collections.abc import Collection, Mapping
@@ -117,7 +118,7 @@ class Row(TypedDict, total=False):
     """By how much each time may be too short, because virtual time ignores the links' rates."""
     receive_p99_s: float
 
-    # What the user asked
+    # What the user asked for
     about_load: bool
     chosen_metrics: list[str]
     bounds: list[dict[str, Any]]
@@ -132,6 +133,7 @@ class Row(TypedDict, total=False):
     abandoned_runs: int
     slow_timer: dict[str, Any]
     laws: list[dict[str, Any]]
+    """An entry for each growth rate that the user claims."""
     comparisons: list[dict[str, Any]]
     planned: dict[str, Any]
     """The fields that have other values without the runs that were added to decide claims. It is

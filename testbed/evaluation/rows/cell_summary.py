@@ -1,4 +1,4 @@
-"""Summarises each cell in one row: the mean, standard deviation and 95% confidence interval of each
+"""Summarizes each cell in one row: the mean, standard deviation and 95% confidence interval of each
 metric, over the cell's runs that are not void."""
 
 import json
@@ -120,12 +120,12 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
         row["about_load"] = added_load.is_load_experiment(tables)
         row["load_not_measurable"] = added_load.get_unmeasurable_reason(tables, row["cell"])
         row["only_detects"] = bool(streams.is_detection_only(tables)[runs["run"]].any())
-        _remove_false_rate_scatter(row)
+        _remove_false_rate_variance(row)
         row["live"] = "script" in tables.manifest
         row |= row_settings.describe_script(conditions)
         row["loss_is_initial"] = conditions.replaces_loss(is_live=row["live"])
         row["duration_s"] = conditions.run.duration_s
-        row |= _summarise_endings(tables, valid_runs, conditions)
+        row |= _summarize_endings(tables, valid_runs, conditions)
         if abandoned := censoring.count_abandoned_runs(runs):
             row["abandoned_runs"] = abandoned
         for bound in read_bounds(tables.manifest):
@@ -202,7 +202,7 @@ def _add_metrics(
     """Adds an entry for each metric of this `level`, "run" or "batch", that has values in `table`.
     Returns the independent samples of these metrics."""
     metric_names = [n for n in metrics.names() if level == metrics.load(n).OF and n in table]
-    # The batches of older results do not name their runs, so each stands alone.
+    # The batches of older results do not name their runs, so each counts as a separate run.
     unnamed = -1 - np.arange(len(table))
     run_numbers = np.asarray(table.get("run" if level == "run" else "first_run", unnamed))
     samples = {}
@@ -264,7 +264,7 @@ def _add_omitted_delays(row: dict[str, Any], tables: RunTables, runs: pd.Series[
                 row[name] |= {"is_lower_bound": True, "low": None, "high": None}
 
 
-def _remove_false_rate_scatter(row: dict[str, Any]) -> None:
+def _remove_false_rate_variance(row: dict[str, Any]) -> None:
     """Shrinks a detector's interval of `false_conviction_rate` to its mean, if all runs made
     equally many false convictions."""
     false_conviction_rate = row.get("false_conviction_rate")
@@ -324,7 +324,7 @@ def _widen_load_interval(tables: RunTables, row: Mapping[str, Any]) -> dict[str,
     return {name: load | {"low": max(0.0, float(low)), "high": float(high)}}
 
 
-def _summarise_endings(
+def _summarize_endings(
     tables: RunTables, valid_runs: pd.DataFrame, conditions: Conditions
 ) -> dict[str, Any]:
     """Returns the fields of a row that say how the cell's runs ended, such as the number of runs
@@ -350,7 +350,7 @@ def _summarise_endings(
     )
     late_faults = outcomes.tabulate_late_faults(tables)
     late_faults = late_faults[late_faults["run"].isin(run_outcomes.index)]
-    # On hosts, a run is stopped some milliseconds after its horizon.
+    # In emulation, a run is stopped some milliseconds after its horizon.
     horizons = [math.floor(rounds + 1e-6) for rounds in rounds_until_stop.dropna()]
     return {
         "stopped_runs": len(rounds_until_stop),
@@ -419,8 +419,8 @@ def _find_runs_with_restarted_receiver(tables: RunTables) -> pd.Series[Any]:
     protocols_with_known_memory = {*tables.manifest.get("memory", ())} - {
         *tables.manifest.get("programs", ())
     }
-    is_in_doubt = ~get_run_column(tables, "protocol").isin(protocols_with_known_memory)
-    is_in_doubt |= spread.forgets_on_restart(tables) & ~spread.is_not_stream(tables)
+    may_have_forgotten = ~get_run_column(tables, "protocol").isin(protocols_with_known_memory)
+    may_have_forgotten |= spread.forgets_on_restart(tables) & ~spread.is_not_stream(tables)
     last_delivery_ns = tables.deliveries.groupby(["run", "host", "origin", "sequence"])[
         "time_ns"
     ].max()
@@ -433,7 +433,7 @@ def _find_runs_with_restarted_receiver(tables: RunTables) -> pd.Series[Any]:
     affected_runs = deliveries_and_restarts["run"][
         deliveries_and_restarts["time_ns"] <= deliveries_and_restarts["down_ns"]
     ]
-    return affected_runs[affected_runs.isin(is_in_doubt.index[is_in_doubt])]
+    return affected_runs[affected_runs.isin(may_have_forgotten.index[may_have_forgotten])]
 
 
 def _describe_routers(

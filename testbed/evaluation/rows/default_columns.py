@@ -61,8 +61,8 @@ MIN_RUNS = 2
 
 def choose_load_metrics(rows: Sequence[Row]) -> list[str]:
     """Returns one metric each for the load of the core, between top-level groups and of the busiest
-    link, as far as the `rows` have them. The busiest router is added if a core is missing or in
-    doubt."""
+    link, as far as the `rows` have them. The busiest router is added if a core is missing or may be
+    wrongly chosen."""
     per_round = not any(cell_row.is_stream(row) or cell_summary.is_shown_in_ms(row) for row in rows)
     per_round &= not figures.has_programs(rows)  # their periods differ
     units = ["round", "multicast"] if per_round or figures.is_saturated(rows) else ["multicast"]

@@ -1,4 +1,8 @@
-"""Whether the costs and the seconds of some rows can be compared, and the words that say so."""
+"""Checks whether the costs and times of some rows were measured in the same way, and names the
+differences.
+
+A cost is a *total* if it was counted until the protocol stopped sending, and otherwise *partial*.
+"""
 
 from collections.abc import Iterable, Sequence
 from itertools import compress
@@ -13,15 +17,16 @@ from testbed.experiment.expect.bound import DEFAULT_HOSTS, WITH_HOSTS
 from testbed.experiment.settings import AUTO_ROUND_S
 from testbed.spelling import MAX_NAMED, join_or_count
 
-_NAMED = 2
+_MAX_AXIS_NAMES = 2
 """More names would not fit on an axis."""
-_BACKLOG_SHARE = 0.1
-"""Costs within this share of each other are called alike."""
-_OF_DETECTORS = tuple(
+_MAX_BACKLOG_RATIO = 0.1
+"""A larger backlog could decide a comparison, because costs within 10% count as alike."""
+_DETECTOR_TIMES = tuple(
     f"seconds_to_{event}"
     for event in ("conviction", "first_notice", "last_notice", "goodbye", "return")
 )
-"""A program's probes have a period of their own, so these have no counterpart in its rounds."""
+"""The times of failure detectors. A program probes with its own period, so these cannot be
+converted to rounds."""
 
 
 def describe_count_end(metric: str, row: Row) -> str:
@@ -54,10 +59,10 @@ def omits_delay(metric: str, row: Row) -> bool:
 
 
 def omits_backlog(metric: str, row: Row) -> bool:
-    """Returns whether a count of bytes is unfit for ranking, because too many bytes still waited
-    for a link at the end."""
+    """Returns whether a count of bytes is too low to compare, because many bytes were still queued
+    at the end of the runs."""
     carried, multicasts = (_get_mean(row, name) for name in ("sent_bytes", "multicasts_sent"))
-    is_large = compute_backlog_per_host(row) > _BACKLOG_SHARE * carried * multicasts > 0
+    is_large = compute_backlog_per_host(row) > _MAX_BACKLOG_RATIO * carried * multicasts > 0
     return is_large and metric in ("sent_bytes", "received_bytes")
 
 
@@ -99,7 +104,7 @@ def mixes_lengths(metric: str, rows: Iterable[Row]) -> bool:
     saturated = (
         row for row in rows if "measured_rounds" in row and describe_count_end(metric, row)
     )
-    # On hosts, a run ends a little after its last round.
+    # In emulation, a run ends a little after its last round.
     lengths = {
         (*row["measured_rounds"], round(cell_row.get_entry(row, "run_rounds")["mean"] or 0))
         for row in saturated
@@ -112,8 +117,8 @@ def list_host_shares(metric: str, rows: Iterable[Row]) -> list[str]:
     in the rows. Each result takes its percentage from its claims."""
     if metric not in WITH_HOSTS:
         return []
-    shares = {r.get("reach_shares", {}).get(metric, DEFAULT_HOSTS) for r in rows if metric in r}
-    return [f"{100 * share:.10g}%" for share in sorted(shares)]
+    fractions = {r.get("reach_shares", {}).get(metric, DEFAULT_HOSTS) for r in rows if metric in r}
+    return [f"{100 * fraction:.10g}%" for fraction in sorted(fractions)]
 
 
 def is_fair_load(metric: str, rows: Sequence[Row]) -> bool:
@@ -137,7 +142,7 @@ def qualify_costs(metric: str, rows: Sequence[Row]) -> str:
     if not mixes_costs(metric, rows):
         return words
     names = _name_partial_rows(metric, rows)
-    return f"({join_or_count(names) if 0 < len(names) <= _NAMED else 'some'} only {words})"
+    return f"({join_or_count(names) if 0 < len(names) <= _MAX_AXIS_NAMES else 'some'} only {words})"
 
 
 def make_partial_cost_footnote(metric: str, rows: Sequence[Row]) -> str:
@@ -145,7 +150,7 @@ def make_partial_cost_footnote(metric: str, rows: Sequence[Row]) -> str:
     axis label; otherwise ""."""
     names = _name_partial_rows(metric, rows) if mixes_costs(metric, rows) else []
     text = f"Counted only {describe_partial_costs(metric, rows)}: {', '.join(names)}."
-    return text if len(names) > _NAMED else ""
+    return text if len(names) > _MAX_AXIS_NAMES else ""
 
 
 def _name_partial_rows(metric: str, rows: Sequence[Row]) -> list[str]:
@@ -180,17 +185,20 @@ def has_round(row: Row) -> bool:
 def select_rows_with_unequal_rounds(rows: Iterable[Row]) -> list[Row]:
     """Returns the rows whose times depend on the length of a round, if these lengths differ;
     otherwise none."""
-    paced = [row for row in rows if has_round(row) and not cell_summary.forwards_on_receipt(row)]
-    return paced if len({f"{row['round_s']:.3g}" for row in paced}) > 1 else []
+    with_rounds = [
+        row for row in rows if has_round(row) and not cell_summary.forwards_on_receipt(row)
+    ]
+    return with_rounds if len({f"{row['round_s']:.3g}" for row in with_rounds}) > 1 else []
 
 
 def rounds_distort(metric: str, rows: Iterable[Row]) -> bool:
-    """Returns whether a metric in seconds is distorted by round lengths that differ without the
-    user's asking: rounds set to "auto", or a protocol's round beside a program's period."""
-    paced = select_rows_with_unequal_rounds(rows) if is_in_seconds(metric) else []
-    is_program = {cell_row.is_program(row) for row in paced}
-    detects = metric in _OF_DETECTORS or any(map(cell_row.is_detector, paced))
-    is_auto = (not cell_row.is_program(row) and not row.get("given_round_s") for row in paced)
+    """Returns whether a metric in seconds is distorted by round lengths that differ, although the
+    user did not ask for that. This happens if rounds are "auto", or if a protocol's round is
+    compared with a program's period."""
+    with_rounds = select_rows_with_unequal_rounds(rows) if is_in_seconds(metric) else []
+    is_program = {cell_row.is_program(row) for row in with_rounds}
+    detects = metric in _DETECTOR_TIMES or any(map(cell_row.is_detector, with_rounds))
+    is_auto = (not cell_row.is_program(row) and not row.get("given_round_s") for row in with_rounds)
     return any(is_auto) or (len(is_program) > 1 and not detects)
 
 
@@ -199,15 +207,15 @@ def depends_on_chosen_round(metric: str, rows: Iterable[Row]) -> bool:
     no round in others. Their ratio would then measure the machine."""
     if not is_in_seconds(metric):
         return False
-    chosen, unpaced = [], []
+    chosen, without_rounds = [], []
     for row in rows:
         if not has_round(row) or cell_summary.forwards_on_receipt(row):
-            unpaced.append(row)
+            without_rounds.append(row)
         elif not (cell_row.is_program(row) or row.get("given_round_s")):
             chosen.append(row["round_s"])
     # The simulator always has the documented round, but no programs.
-    is_arbitrary = any(map(cell_row.is_program, unpaced)) or {*chosen} != {AUTO_ROUND_S}
-    return bool(chosen and unpaced and is_arbitrary)
+    is_arbitrary = any(map(cell_row.is_program, without_rounds)) or {*chosen} != {AUTO_ROUND_S}
+    return bool(chosen and without_rounds and is_arbitrary)
 
 
 def describe_round_lengths(rounds: Iterable[tuple[str, float]], subject: str = "a round") -> str:

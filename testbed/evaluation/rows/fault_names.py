@@ -11,7 +11,7 @@ MAX_VALUES = 5
 """More values are given as a range, and more hosts as their number."""
 
 
-_IN_ROWS = {
+_FAULT_LABELS = {
     "kill": "{hosts} killed",
     "restart": "{hosts} restarted",
     "partition": "{hosts} cut off",
@@ -35,7 +35,7 @@ def name_live_faults(cell: Conditions) -> str:
         )
         hosts = ", and ".join("all hosts" if side == "all" else str(side) for side in sides)
         loss = format_numbers([fault.loss_ratio or 0], as_percent=True)
-        name = _IN_ROWS[fault.kind].format(hosts=hosts, loss=loss)
+        name = _FAULT_LABELS[fault.kind].format(hosts=hosts, loss=loss)
         name += f" in round {fault.between_rounds[1]:g}" if fault.between_rounds else ""
         if fault.for_rounds:
             name += f" for {fault.for_rounds:g} round{'' if fault.for_rounds == 1 else 's'}"

@@ -1,7 +1,8 @@
-"""The figures that describe some cells: how much arrived, how long it took, and what it cost.
+"""Chooses and formats the figures that describe some cells: how much arrived, how long it took, and
+what it cost.
 
-Headline, table and comparison all take their figures from `of`. A `Figure` has the unit of its
-metric, and a `Topic` the words for its population, so they cannot disagree in either.
+The headline, the table and `compare` all take their figures from `of`. A `Figure` has the unit of
+its metric, and a `Topic` says which hosts or messages it counts, so these outputs always agree.
 """
 
 import math
@@ -53,8 +54,9 @@ class Mean:
 
     @property
     def is_asymmetric(self) -> bool:
-        """Whether one margin to both sides would misstate the interval: it is a binomial one, was
-        cut at the end of the range, or is half as long again on one side."""
+        """Whether `mean ± margin` would misstate the interval. That is so for a binomial interval,
+        for one that was cut at the end of the metric's range, and if one side is over 50%
+        longer."""
         if self.student_half_width is None:
             return False
         short, long = sorted([self.value - self.low, self.high - self.value])
@@ -62,7 +64,8 @@ class Mean:
 
     @property
     def is_rough(self) -> bool:
-        """Whether the runs are too few for a useful interval: Student's reaches below 0."""
+        """Whether there are too few runs for a useful interval, because Student's reaches below
+        0."""
         return self.value < self._half_width and not self.binomial_trials
 
     @property
@@ -72,16 +75,16 @@ class Mean:
         return Estimate(self.value, self._half_width / widths, df)
 
     @property
-    def scatters(self) -> bool:
+    def has_variance(self) -> bool:
         return 2 * self._half_width > 1e-8 * abs(self.value)
 
     def is_below(self, other: Mean, alpha: float) -> bool:
-        """Returns whether this mean is below another by Welch's one-sided test. A single run is
-        below no other."""
+        """Returns whether this mean is significantly below another, by Welch's one-sided test. It
+        is always false for a single run."""
         if not (self.is_testable and other.is_testable) or self.value >= other.value * (1 - 1e-4):
             return False
-        if not (self.scatters or other.scatters):
-            # Whole rounds often agree by chance. This is the p of the exact permutation test.
+        if not (self.has_variance or other.has_variance):
+            # A few runs often take equally many rounds, so use the exact permutation test.
             return 1 / math.comb(self.samples + other.samples, self.samples) <= alpha
         return estimates.combine([1.0, -1.0], [other.estimate, self.estimate]).p_above(0) <= alpha
 
@@ -105,11 +108,11 @@ class Mean:
 
 @dataclass(frozen=True)
 class Figure:
-    """A metric as a reader sees it."""
+    """A metric with the heading, unit and scale in which it is displayed."""
 
     metric: str
     head: str
-    """The head of its column."""
+    """The heading of its column."""
     unit: str = ""
     """What follows the number in a sentence; `{s}` ends a plural."""
     factor: float = 1.0
@@ -122,7 +125,7 @@ class Figure:
         value = math.inf if summary["mean"] is None else summary["mean"]
         ends = summary.get("low"), summary.get("high")
         low, high = (math.nan if end is None else end for end in ends)
-        runs, trials = summary.get("n", healthy(row)), summary.get("binomial_trials", 0)
+        runs, trials = summary.get("n", count_valid_runs(row)), summary.get("binomial_trials", 0)
         half_width, draws = summary.get("student_half_width"), summary.get("draws", 0)
         mean = Mean(value, low, high, runs, half_width, trials, draws)
         return mean.times(self.factor)
@@ -159,16 +162,16 @@ class Figure:
 
 FALSE_RATE, BANDWIDTH = "false_conviction_rate", "sent_bytes_per_second"
 _TO_LAST = "traffic_to_last"
-_IN_MS = {"rounds_to_all": "seconds_to_all", "t_last": "seconds_to_last"}
-"""What stands for a time in rounds if protocols forward at once."""
+_IN_SECONDS = {"rounds_to_all": "seconds_to_all", "t_last": "seconds_to_last"}
+"""The metrics that replace a time in rounds if protocols forward on receipt."""
 
 
 _METRIC_NAMES = {"t_last": "rounds to last"}
-"""Metrics whose own name says too little."""
+"""The metrics whose identifier does not explain itself."""
 
 
 def name_metric(name: str) -> str:
-    """Returns a metric in words, for the head of a column."""
+    """Returns a metric in words, for the heading of a column."""
     return _METRIC_NAMES.get(name, name.replace("_", " "))
 
 
@@ -181,33 +184,33 @@ def figure(metric: str) -> Figure:
 _REACHED, _MISSED, _DEAD, _ = HOSTS = tuple(
     figure(f"hosts_{state}") for state in ("reached", "missed", "dead", "cut_off")
 )
-"""They add up to the number of hosts."""
+"""The numbers of hosts in each final state, which add up to the size of the network."""
 BUSIEST = {kind: f"busiest_{kind}_packets_per_round" for kind in ("router", "link")}
 LOAD = "core_packets_per_round"
 
 
 @dataclass(frozen=True)
 class Topic:
-    """What a kind of run is about, in metrics and words."""
+    """The metrics and phrases that describe one kind of run, such as a stream."""
 
     metric: str
-    """What was achieved. Only this kind of run has it, or the kinds before it."""
+    """The metric of success. `of` picks the first topic whose metric all rows have."""
     best: float | None
     """The value of `metric` if nothing went wrong: 0 or 1. None for a load."""
     whole: str
-    """What a protocol did if nothing went wrong, with a place for the hosts."""
+    """The phrase for a complete success. `{}` stands for the hosts."""
     part: str
-    """What it did otherwise, with a place for the amount."""
+    """The phrase for any other result. `{}` stands for the amount."""
     times: tuple[str, ...] = ()
     costs: tuple[str, ...] = ()
-    """Of these, and of `times`, the first one counts that all rows have."""
+    """Metrics in order of preference, like `times`. The first that all rows have is used."""
     took: str = "in"
     """The words before the time of a single run."""
     _place: str = ""
     """Where a load was counted: "between groups"."""
 
 
-_RIGHT = "left the right data on {}"
+_CORRECT_DATA = "left the right data on {}"
 MEMBERS = Topic(
     "noticed",
     1,
@@ -221,8 +224,8 @@ FLIPS = Topic("misled", 0, "gave wrong data to no host", "gave wrong data to {} 
 REPLICAS = Topic(
     "outdated",
     0,
-    _RIGHT,
-    _RIGHT.format("{} of the replicas"),
+    _CORRECT_DATA,
+    _CORRECT_DATA.format("{} of the replicas"),
     ("rounds_to_agreement", "rounds_to_all"),
     ("core_packets_per_multicast", "traffic"),
 )
@@ -254,8 +257,8 @@ class Figures:
     cost: Figure | None
 
     def share(self, row: Row) -> float:
-        """Returns the row's share of success, 0..1, such as that of the hosts reached; for a load,
-        the load."""
+        """Returns the row's fraction of success, 0..1, such as the fraction of hosts reached. If
+        the topic is a load, it returns the load."""
         assert self.topic is not None
         value = figure(self.topic.metric).mean(row).value
         return 1 - value if self.topic.best == 0 else value
@@ -285,8 +288,8 @@ class Figures:
 
 
 def of(rows: Sequence[Row]) -> Figures:
-    """Returns the metrics that sum up the rows: their success, time and cost. Rows without a result
-    are ignored."""
+    """Returns the metrics that summarize the rows: their success, time and cost. Rows without a
+    result are ignored."""
     rows = [row for row in rows if has_result(row)]
     if is_saturated(rows):
         return Figures(_choose_load_topic(rows), None, None)
@@ -315,15 +318,15 @@ def _choose_time(topic: Topic, rows: Sequence[Row]) -> Figure | None:
     rounds_differ = len(periods) > len(dict(periods)) and not by_rounds
     if time and rounds_differ and time.metric == "rounds_to_agreement":
         return None
-    if time and time.metric in _IN_MS and (rounds_differ or all(map(is_shown_in_ms, rows))):
-        return time if by_rounds else _find_shared([_IN_MS[time.metric], time.metric], rows)
+    if time and time.metric in _IN_SECONDS and (rounds_differ or all(map(is_shown_in_ms, rows))):
+        return time if by_rounds else _find_shared([_IN_SECONDS[time.metric], time.metric], rows)
     return time
 
 
 def _choose_cost(topic: Topic, rows: Sequence[Row]) -> Figure | None:
     cost = _find_shared(topic.costs, rows)
     counted = cost and cost.metric in ("traffic", "core_packets_per_multicast")
-    # A count would weigh all messages alike. Beside a time in ms, the table has bytes anyway.
+    # A count of messages would hide their size. Times in ms also call for bytes.
     large = counted and any(map(has_large_messages, rows))
     if large or (topic is SINGLE and all(map(is_shown_in_ms, rows))):
         cost = _find_shared(["sent_bytes"], rows) or cost
@@ -374,7 +377,7 @@ def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
         by_metric[name] = replace(by_metric[name], head=f"at busiest {device(rows)}")
     lost = [each for each in HOSTS[1:] if any(each.mean(row).value > 0 for row in rows)]
     lost = [replace(f, head=f"hosts {dead(rows)}") if f is _DEAD else f for f in lost]
-    # Of a stream, the share that arrived says more than the hosts that have all of it.
+    # Of a stream, the fraction that arrived says more than the hosts that have all of it.
     single = not any(map(cell_row.is_stream, rows))
     counts = [_REACHED, *lost] if lost and (single or lost != [_MISSED]) else []
     counts = [] if has_detection_only(rows) else counts
@@ -434,14 +437,14 @@ def horizon(row: Row, factor: float = 1.0) -> str:
     return f"{tenths / 10:.1f}".removesuffix(".0")
 
 
-def healthy(row: Row) -> int:
+def count_valid_runs(row: Row) -> int:
     """Counts the runs of a row that are not void."""
     return int(row["runs"] - row["voided"])
 
 
 def has_result(row: Row) -> bool:
     """Returns whether the row has a valid run that sent a multicast, or needed none."""
-    return bool(healthy(row) > row.get("runs_without_multicast", 0))
+    return bool(count_valid_runs(row) > row.get("runs_without_multicast", 0))
 
 
 def has_detection_only(rows: Sequence[Row]) -> bool:

@@ -1,7 +1,7 @@
-"""Which figure is the load of some rows, and what it is called.
+"""Chooses and names the metric that describes the network load of some rows.
 
-Only what routers counted has that name. The senders' traces stand in for the counts only if the
-counts confirm them in every cell.
+A load is counted by routers. The senders' traces replace these counts only if the counts confirm
+them in every cell.
 """
 
 from collections.abc import Sequence
@@ -22,13 +22,13 @@ GROUPS_PER_ROUND = "between_groups_packets_per_round"
 GROUPS_PER_MULTICAST = between_groups.PER_MULTICAST
 
 _PER_ROUND, _PER_MULTICAST = "packet{s} per round", "packet{s} per multicast"
-_OF_CORE = {
+_CORE_UNITS = {
     figures.LOAD: _PER_ROUND,
     "core_packets_per_multicast": _PER_MULTICAST,
     added_load.METRIC: _PER_MULTICAST,
 }
-_OF_GROUPS = {GROUPS_PER_ROUND: _PER_ROUND, GROUPS_PER_MULTICAST: _PER_MULTICAST}
-_OF_BUSIEST = {
+_GROUP_UNITS = {GROUPS_PER_ROUND: _PER_ROUND, GROUPS_PER_MULTICAST: _PER_MULTICAST}
+_BUSIEST_UNITS = {
     figures.BUSIEST["router"]: _PER_ROUND,
     "busiest_router_packets_per_multicast": _PER_MULTICAST,
 }
@@ -62,7 +62,8 @@ class Load(Figure):
 
 def choose_loads(rows: Sequence[Row]) -> list[Load]:
     """Returns the loads that describe some rows: the core's, or without a core the load between the
-    top-level groups; and the busiest router's if a core is missing, doubtful or idle."""
+    top-level groups; and the busiest router's if a core is missing, idle or perhaps wrongly
+    chosen."""
     loads = (
         choose_core_load(rows),
         choose_load_between_groups(rows),
@@ -72,8 +73,8 @@ def choose_loads(rows: Sequence[Row]) -> list[Load]:
 
 
 def needs_busiest_router(rows: Sequence[Row]) -> bool:
-    """Returns whether the network of some row has no core, or a doubtful one; or the runs are
-    saturated and no core had a load."""
+    """Returns whether the network of some row has no core, or one that may be wrongly chosen; or
+    the runs are saturated and no core had a load."""
     has_no_core = any("busiest_router" in row and "core_routers" not in row for row in rows)
     return has_no_core or any(map(get_busier_router, rows)) or is_core_idle(rows)
 
@@ -92,7 +93,7 @@ def choose_core_load(rows: Sequence[Row]) -> Load | None:
         return _choose_load_metric(
             {"core_bytes_per_second": "byte{s} per second"}, rows, "core load", CORE
         )
-    load = _choose_load_metric(_OF_CORE, rows, "core load", CORE)
+    load = _choose_load_metric(_CORE_UNITS, rows, "core load", CORE)
     if load and equal_terms.mixes_windows(load.metric, rows) and has_crossings(rows):
         return replace(load, metric=CROSSINGS)
     return load
@@ -105,29 +106,29 @@ def choose_load_between_groups(rows: Sequence[Row]) -> Load | None:
         return _choose_load_metric(
             {"between_groups_bytes_per_second": "byte{s} per second"}, rows, head, BETWEEN_GROUPS
         )
-    return _choose_load_metric(_OF_GROUPS, rows, head, BETWEEN_GROUPS)
+    return _choose_load_metric(_GROUP_UNITS, rows, head, BETWEEN_GROUPS)
 
 
 def choose_busiest_load(rows: Sequence[Row]) -> Load | None:
     """Returns the load of each cell's busiest router, under its name if all cells have the same
     one. None if no router forwarded a packet, as on a single switched LAN."""
     if not any(
-        cell_row.get_entry(row, metric).get("mean") for row in rows for metric in _OF_BUSIEST
+        cell_row.get_entry(row, metric).get("mean") for row in rows for metric in _BUSIEST_UNITS
     ):
         return None
     names = {row["busiest_router"] for row in rows if "busiest_router" in row}
     place = Place(f"busiest {figures.device(rows)}")
     if len(names) == 1:
         place = Place(names.pop(), is_proper_name=True)
-    return _choose_load_metric(_OF_BUSIEST, rows, f"load of {place.name}", place)
+    return _choose_load_metric(_BUSIEST_UNITS, rows, f"load of {place.name}", place)
 
 
 def _choose_load_metric(
     units: dict[str, str], rows: Sequence[Row], head: str, place: Place
 ) -> Load | None:
-    """Returns a `Load` for the metric in `units` that the most rows have or mark as not measurable;
-    None if no row does. Unless the runs are saturated or only detect failures, rates per round are
-    skipped for streams, programs, and rows whose times are all in milliseconds."""
+    """Returns a `Load` for the metric in `units` that the most rows have, or mark as not
+    measurable; None if no row does. Rates per round are used only if rounds are meaningful for the
+    rows."""
     has_streams = any(map(cell_row.is_stream, rows))
     has_rounds = not (has_streams or figures.has_programs(rows) or all(map(is_shown_in_ms, rows)))
     has_rounds |= figures.is_saturated(rows) or figures.has_detection_only(rows)
@@ -157,7 +158,7 @@ def has_crossings(rows: Sequence[Row]) -> bool:
 
 
 def _has_all_crossings(row: Row) -> bool:
-    runs = figures.healthy(row) - row.get("runs_without_multicast", 0)
+    runs = figures.count_valid_runs(row) - row.get("runs_without_multicast", 0)
     return CROSSINGS in row and cell_row.get_entry(row, CROSSINGS).get("n", runs) >= runs
 
 
@@ -175,5 +176,5 @@ def describe_crossings(rows: Sequence[Row]) -> str:
 
 
 def get_busier_router(row: Row) -> str:
-    """Returns the router or ring that carried clearly more than a chosen core, or ""."""
+    """Returns the router or ring that carried significantly more than a chosen core, or ""."""
     return str(row.get("busier_than_core", ""))

@@ -1,7 +1,7 @@
-"""Words for the values of settings that are too long to print, and so end with a digest.
+"""Names the values of settings that are too long to print. Such a value is stored with a digest.
 
-Such a value is named by the fields in which it differs from the others: `r0-r1 loss_ratio=0.3`.
-If that is too long as well, or the value is a whole file, it gets a number: `no. 2`.
+It is named by the fields in which it differs from the others: `r0-r1 loss_ratio=0.3`. If that is
+too long as well, or the value is a whole file, it gets a number: `no. 2`.
 """
 
 import re

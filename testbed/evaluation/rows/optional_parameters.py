@@ -1,5 +1,5 @@
-"""Gives all cells the parameters that only some were given: levels, and a hierarchy's `branches`.
-Otherwise nothing would tell a cell with `level1` from one without it."""
+"""Fills in the topology parameters that only some cells were given: levels, and the `branches` of a
+hierarchy. Otherwise a cell with `level1` would have the same name as one without it."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -16,7 +16,7 @@ def fill_in_parameters(
     settings: Sequence[dict[str, Any]], parameters: Sequence[Mapping[str, Any]]
 ) -> None:
     """Adds to each cell's `settings` the parameters that only other cells were given. A level that
-    it lacks becomes "". Beside a hierarchy with `branches`, its `depth` and `fan_out` are written
+    it lacks becomes "". Next to a hierarchy with `branches`, its `depth` and `fan_out` are written
     as `branches` too."""
     cells = [*zip(settings, parameters, strict=True)]
 

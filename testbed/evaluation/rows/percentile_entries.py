@@ -1,4 +1,5 @@
-"""The entries of a summary row for the percentiles of all deliveries, and the words for them."""
+"""Computes a row's entries for the percentiles of all deliveries, and explains missing
+intervals."""
 
 import math
 from collections.abc import Collection, Iterator, Sequence

@@ -1,7 +1,7 @@
 """Compares protocols on one stream: how much arrives and when, and how many packets that takes as
 the group grows.
 
-These are the numbers for the plot `third_approach`. They come from healthy streams without faults
+These are the numbers for the plot `third_approach`. They come from valid streams without faults
 other than lost datagrams. Statistics count runs; packets at the core are counted for all runs that
 took place together. Control is counted from the first multicast of a run to its last one. Some
 protocols send control as long as a run lasts, and would otherwise pay for the wait until the last
@@ -26,9 +26,9 @@ from testbed.records.tables import RunTables
 LEVEL = 0.95
 SERIES = [*variant_names.VARIANT, "evidence", "loss_ratio"]
 """Rows with the same values in these columns form one line of a plot, and have one exponent."""
-ARM = [*SERIES, "nodes"]
-BESIDE = ("nodes", "loss_ratio")
-"""A plot has an axis or a panel for these, so they do not make a variant."""
+POINT = [*SERIES, "nodes"]
+PLOT_AXES = ("nodes", "loss_ratio")
+"""A plot has an axis or a panel for these settings, so the names of variants omit them."""
 
 OF_RUN = {
     "delivery_ratio": ("delivery_ratio",),
@@ -67,7 +67,7 @@ def select_comparable_streams(tables: Sequence[RunTables]) -> list[pd.DataFrame]
         }
         t_last_s = runs["seconds_to_last"]
         frames.append(runs.assign(t_last_s=t_last_s, **control)[~runs["voided"].astype(bool)])
-    return variant_names.add_variant_column(tables, frames, beside=BESIDE)
+    return variant_names.add_variant_column(tables, frames, beside=PLOT_AXES)
 
 
 def _count_control_datagrams(tables: RunTables) -> dict[str, pd.Series[float]]:
@@ -75,7 +75,7 @@ def _count_control_datagrams(tables: RunTables) -> dict[str, pd.Series[float]]:
 
     Unknown for programs, because they write no trace.
     """
-    untold = program_runs.is_program_run(tables)
+    is_program = program_runs.is_program_run(tables)
     counts = {
         "control": streams.count_per_multicast(tables, "send", data=False, sending=True),
         "source_control": streams.count_per_multicast(
@@ -88,16 +88,16 @@ def _count_control_datagrams(tables: RunTables) -> dict[str, pd.Series[float]]:
             tables, count_started_hosts(tables), sending=True
         ),
     }
-    return {name: count.where(~untold) for name, count in counts.items()}
+    return {name: count.where(~is_program) for name, count in counts.items()}
 
 
 def tabulate_costs(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns a row for each variant, evidence, loss and size: the means over its runs, and their
     growth with the size.
 
-    `*_low` and `*_high` of a share and a time are Student's interval over runs. They are missing
+    `*_low` and `*_high` of a fraction and a time are Student's interval over runs. They are missing
     for a single run, and if all runs have the same value, for example because everything arrived:
-    without scatter there is no interval. `median_s` and `p95_s` are of all delays of all runs
+    without variance there is no interval. `median_s` and `p95_s` are of all delays of all runs
     together. `*_exponent` is the slope in log-log axes, with its interval: missing with fewer than
     three sizes, or a mean of zero.
     """
@@ -107,8 +107,8 @@ def tabulate_costs(tables: Sequence[RunTables]) -> pd.DataFrame:
         for row in _summarize_cells(one, runs)
     ]
     if not rows:
-        return pd.DataFrame(columns=ARM)
-    rows.sort(key=lambda row: [row[name] for name in ARM])
+        return pd.DataFrame(columns=POINT)
+    rows.sort(key=lambda row: [row[name] for name in POINT])
     costs = pd.DataFrame([_flatten_estimates(row) for row in rows])
     growth = [
         {
@@ -154,21 +154,21 @@ def tabulate_message_types(tables: Sequence[RunTables]) -> pd.DataFrame:
                 counts = _count_by_type(at_sender, cell_runs)
                 seen[place] = counts / np.where(counts.index.isin(data), whole, part)
             rows += [
-                {name: cell_runs.iloc[0][name] for name in ARM}
+                {name: cell_runs.iloc[0][name] for name in POINT}
                 | {"place": place, "type": names.get(str(kind), str(kind)), "data": kind in data}
                 | {"per_multicast": number}
                 for place, kinds in seen.items()
                 for kind, number in kinds.items()
                 if number > 0
             ]
-    return pd.DataFrame(rows, columns=[*ARM, "place", "type", "data", "per_multicast"])
+    return pd.DataFrame(rows, columns=[*POINT, "place", "type", "data", "per_multicast"])
 
 
 def find_voided_cells(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns the first run of each cell that is not compared only because all of its runs are
     voided."""
     named = variant_names.add_variant_column(
-        tables, [_select_faultless_streams(one.runs) for one in tables], beside=BESIDE
+        tables, [_select_faultless_streams(one.runs) for one in tables], beside=PLOT_AXES
     )
     runs = pd.concat(named, keys=range(len(tables)), names=["place"])
     voided = (
@@ -208,7 +208,7 @@ def _summarize_cells(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str
         own = batches[batches["cell"] == cell]
         waited = pairs[pairs["run"].isin(cell_runs["run"])]["delay_s"]
         yield {
-            **{name: cell_runs.iloc[0][name] for name in ARM},
+            **{name: cell_runs.iloc[0][name] for name in POINT},
             "runs": len(cell_runs),
             "multicasts": int(cell_runs.iloc[0]["messages"]),
             "cost_until": cost_period.find_count_end(tables, cell_runs, conditions[int(str(cell))]),
@@ -226,8 +226,8 @@ def _estimate_mean_of_sum(rows: pd.DataFrame, parts: Sequence[str]) -> Estimate:
 
 
 def _flatten_estimates(row: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns the row with each `Estimate` replaced by its value. The shares and the time also get
-    the ends of their interval, as `*_low` and `*_high`."""
+    """Returns the row with each `Estimate` replaced by its value. The fractions and the time also
+    get the ends of their interval, as `*_low` and `*_high`."""
     plain: dict[str, Any] = {}
     for name, value in row.items():
         plain[name] = value.value if isinstance(value, Estimate) else value

@@ -1,8 +1,8 @@
-"""The settings in which the rows of a summary differ, and the names that tell the rows apart.
+"""Finds the settings in which the rows of a result differ, and names the rows by them.
 
 Each row has the settings of its `Conditions`. A setting that the user varied is in the row's name,
-spelled as the user types it. Settings that come with a protocol or a topology stand once, in
-`format_fixed_settings`. Tables, answers and legends take their names from this module.
+spelled as the user types it. Settings that come with a protocol or a topology are listed only once,
+by `format_fixed_settings`. Tables, sentences and legends take their names from this module.
 """
 
 import json
@@ -26,10 +26,10 @@ Settings = Mapping[str, Any]
 """The settings of one row, by the names that users give them."""
 
 IN_COLUMNS = ("protocol", "nodes", "loss_ratio")
-"""Every table has a column for these, so they are in no name."""
+"""Every table has a column for these settings, so the names of rows omit them."""
 STOPS = "infect_and_die"
-"""This retention is always stated, or a reader would take hosts that stop early for a protocol that
-fails."""
+"""This retention is always stated. Otherwise hosts that stop early would look like a faulty
+protocol."""
 _CHOSEN_FOR_PROGRAMS = ("round_s", "horizon_rounds", "concurrent")
 """The testbed gives a program its own values of these. The notes on times and on stopped runs state
 them where they matter."""
@@ -50,10 +50,12 @@ def find_varied(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str
 
 
 def describe_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> dict[str, str]:
-    """Returns the settings in which protocols or topologies differ, although nobody varied them,
-    and the retention `infect_and_die` even if all have it. Each name has its words:
-    `fan_out = 2 for push, 1 for pull and push_pull`. If the retention was varied, "round limit"
-    says when its value `rounds` stops a host."""
+    """Returns a text for each setting in which protocols or topologies differ, although the user
+    did not vary it: `fan_out = 2 for push, 1 for pull and push_pull`.
+
+    The retention `infect_and_die` is included even if all rows have it. If the retention was
+    varied, the entry "round limit" says when its value `rounds` stops a host.
+    """
     settings = _find_readable_differences(rows, swept)
     owner_of = _find_fixed(rows, settings, swept)
     if "retention" not in list_differing(settings):
@@ -155,7 +157,7 @@ def find_all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list
         is_field = any(
             each in UNIMPAIRED or parse_level_number(each) is not None for each in owners[-1:]
         )
-        if name not in words_in_names and not is_field:  # `repeats` is no condition
+        if name not in words_in_names and not is_field:  # such as `repeats`
             shown.add(name)
             for own, row in zip(settings, rows, strict=True):
                 own[name] = _make_hashable(cell_row.get_swept(row, key))
@@ -207,7 +209,8 @@ def name_rows(settings: Sequence[Settings], but: Collection[str] = ()) -> list[s
 
 
 def name_arms(arms: Sequence[Arm]) -> list[str]:
-    """Returns the name of each arm: its protocol, and how it differs from the others."""
+    """Returns the name of each `Arm` (the runs of one protocol across all sizes): its protocol, and
+    how it differs from the others."""
     return [*map(format_label, (arm.protocol for arm in arms), name_variants(arms))]
 
 
@@ -236,7 +239,7 @@ def make_naming_row(cell: Conditions) -> Row:
     """Returns a partial summary row for a cell, with the fields from which its name is made. It
     lacks the text of the faults."""
     settings = cell.effective_settings
-    if "round_s" in settings:  # as it was given, so that hosts and simulator agree on "auto"
+    if "round_s" in settings:  # as it was given, so that emulation and simulation agree on "auto"
         settings["round_s"] = cell.run.round_s or "auto"
     names = (*IN_COLUMNS, "topology", "options", "parameters", "fault_settings")
     row = {name: getattr(cell, name) for name in (*names, "has_default_warm_up")}
@@ -256,7 +259,7 @@ def format_label(protocol: str, variant: str) -> str:
 
 
 def format_settings(settings: Settings) -> str:
-    """Formats settings as they stand in a name: `fan_out = 2, adaptive`."""
+    """Formats settings as they appear in a name: `fan_out = 2, adaptive`."""
     return ", ".join(
         format_setting(n, value, bare=is_choice(n, value)) for n, value in settings.items()
     )
@@ -331,8 +334,8 @@ def describe_shared_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
 
 def describe_path_loss(rows: Sequence[Row]) -> str:
     """Returns the loss between hosts, as in `(39% between hosts)`, if the rows have one
-    `loss_ratio` and their paths lose another share; otherwise "". Also "" if that ratio is only the
-    initial one, or if it is 0 and not all rows have lossy links throughout."""
+    `loss_ratio` and their paths lose another fraction; otherwise "". Also "" if that ratio is only
+    the initial one, or if it is 0 and not all rows have lossy links throughout."""
     ends = [100 * end for row in rows for end in row.get("path_loss") or ()]
     ratio, *others = {row["loss_ratio"] for row in rows}
     is_lossy = ratio or all(map(_has_lossy_links, rows))
@@ -416,7 +419,7 @@ def _choose_fault_settings(rows: Sequence[Row], settings: Sequence[dict[str, Any
 
 def _add_unequal_rounds(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) -> None:
     """Adds `round_s` to the settings if rows of one size differ in it. The length of a round may
-    not change a run, but it decides which of two is faster."""
+    not affect the number of rounds, but it does affect the time in seconds."""
     given = [{"round_s": row.get("given_round_s") or "auto"} for row in rows]
     given = [each if row.get("has_period") else {} for each, row in zip(given, rows, strict=True)]
     if varies_within(given, "round_s", (row["nodes"] for row in rows)):

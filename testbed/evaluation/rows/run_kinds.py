@@ -63,9 +63,9 @@ def split_by_kind(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
     return {kind: own for kind, own in kinds.items() if own}
 
 
-def split_for_answer(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
-    """Groups the rows by their kind of run. It drops the runs that spread one rumor if there are
-    more than two, and as many as saturated cells: they then only prepared those cells."""
+def split_for_table(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
+    """Groups the rows by their kind of run. If a script has spread a rumor before each of more than
+    two saturated cells, those runs were only preparation, and are dropped."""
     kinds = split_by_kind(rows)
     rumors = sum(row["runs"] for row in kinds.get(SPREADING, ()))
     if 2 < rumors == len(kinds.get(SATURATED, ())):
@@ -76,5 +76,5 @@ def split_for_answer(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
 def select_kinds_with_metric(rows: Sequence[Row], metric: str) -> dict[str, Sequence[Row]]:
     """Returns the rows by kind of run, for the kinds that have the metric; all kinds if none has
     it."""
-    kinds = split_for_answer(rows)
+    kinds = split_for_table(rows)
     return {kind: own for kind, own in kinds.items() if any(metric in row for row in own)} or kinds

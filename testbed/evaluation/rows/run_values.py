@@ -1,4 +1,4 @@
-"""The metrics of single runs, of which a cell's row has the means."""
+"""Tabulates the metrics of single runs, whose means are in a cell's row."""
 
 import pandas as pd
 

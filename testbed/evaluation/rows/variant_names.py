@@ -43,7 +43,9 @@ class _DirectoryCell:
                 (c.topology, c.nodes, c.loss_ratio, str(c.parameters)): c.settings["network"]
                 for c in self.siblings
             }
-        if setting == "round_s":  # as it was given, so that hosts and simulator agree on "auto"
+        if (
+            setting == "round_s"
+        ):  # as it was given, so that emulation and simulation agree on "auto"
             return {cell.nodes: cell.run.round_s or "auto" for cell in self.siblings}
         return {cell.nodes: cell.settings[setting] for cell in self.siblings}
 
@@ -59,8 +61,8 @@ def add_variant_column(
     settings differ from the others.
 
     A row is compared with all rows of all directories that have the same value in the column
-    `among`. `variant` is empty if there is only one. `beside` names conditions that the plot shows
-    in another way, such as sizes.
+    `among`. `variant` is empty if there is only one. `beside` lists the settings that the plot
+    shows in another way, such as sizes, and that the names therefore omit.
     """
     groups: dict[Any, list[_DirectoryCell]] = {}
     for directory, (one, frame) in enumerate(zip(tables, frames, strict=True)):

@@ -20,7 +20,7 @@ def is_sweep(folder: Path) -> bool:
 
 def load_tables(run_dir: Path) -> list[RunTables]:
     """Loads the tables of a run directory, of all finished trials of a sweep, or of all run
-    directories that a validation judged."""
+    directories that a validation tested."""
     if is_sweep(run_dir):
         return [trial.tables for trial in sweep_trials.load(run_dir)]
     loaded = [*map(analysis_cache.load_tables, list_run_directories(run_dir))]
@@ -28,7 +28,7 @@ def load_tables(run_dir: Path) -> list[RunTables]:
 
 
 def list_run_directories(run_dir: Path) -> list[Path]:
-    """Returns the current paths of the run directories that a validation judged. For a run, its own
+    """Returns the current paths of the run directories that a validation tested. For a run, its own
     path."""
     if unfinished.is_unfinished(run_dir):
         return [run_dir]

@@ -1,4 +1,4 @@
-"""The verdicts on the claims that the experiment of a run directory names."""
+"""Tests the built-in claims that an experiment names, or reads their stored verdicts."""
 
 from pathlib import Path
 
@@ -11,7 +11,7 @@ from testbed.verdicts.verdict import BOUND, Verdict
 
 
 def evaluate_built_in_claims(tables: RunTables) -> list[Verdict]:
-    """Judges the experiment's claims on the planned runs, because their tests need a fixed sample.
+    """Tests the experiment's claims on the planned runs, because their tests need a fixed sample.
     A verdict without runs is kept only if it names an assumption that the runs violate."""
     claim_ids = tables.manifest["experiment"].get("claims", [])
     usable_tables = select_planned_runs(tables) if claim_ids else tables
@@ -23,8 +23,8 @@ def evaluate_built_in_claims(tables: RunTables) -> list[Verdict]:
     findings = [
         finding for name in claim_files for finding in claims.on_experiment(name, usable_tables)
     ]
-    judged = claims.decide_claims([*findings, *claims.of_programs([tables])])
-    return [row for row in judged if row.runs or row.assumption]
+    results = claims.decide_claims([*findings, *claims.of_programs([tables])])
+    return [row for row in results if row.runs or row.assumption]
 
 
 def read_built_in_verdicts(run_dir: Path, tables: RunTables | None = None) -> list[Verdict]:

@@ -1,4 +1,5 @@
-"""What every reader of a stored result must know before it tests the user's claims on it."""
+"""Leaves the user's claims open on an unfinished result, and notes claims that were stated after
+the runs."""
 
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,8 @@
-"""Reopens the stored verdicts on built-in claims that rest on a load which this version doubts.
+"""Reopens stored verdicts on built-in claims if this version finds their load measurement
+unreliable.
 
-Tables and remarks are computed from the runs, but these verdicts are stored. A page must not doubt
-a load and say that a claim on it holds. Other verdicts only get correct run counts.
+Tables and remarks are computed from the runs, but these verdicts are stored. Without this step, a
+page could call a load unreliable, and still say that a claim on it holds.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -19,8 +20,8 @@ from testbed.verdicts.verdict import REFUTED, Verdict
 
 
 def reopen_unreliable(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
-    """Returns the `stored` verdicts of a run or a validation. A verdict that rests on a load
-    measurement which this version doubts is replaced by a new verdict with a remedy."""
+    """Returns the `stored` verdicts of a run or a validation, with correct run counts. A verdict
+    that depends on an unreliable load measurement is replaced by a new verdict with a remedy."""
     if not (stored and run_directory.is_complete_run(run_dir)):
         return stored
     manifest = run_directory.read_manifest(run_dir)
@@ -30,13 +31,13 @@ def reopen_unreliable(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
     tables = [*_load_saturated_experiments(run_dir)]
     if not any(map(load_samples.has_doubted_load, tables)):
         return stored
-    judged = _judge_again({row.claim for row in stored}, tables, manifest)
-    doubted = [row for row in judged if load_samples.REASONS & {*row.reasons}]
-    return [next((new for new in doubted if _should_replace(new, row)), row) for row in stored]
+    results = _evaluate_again({row.claim for row in stored}, tables, manifest)
+    unreliable = [row for row in results if load_samples.REASONS & {*row.reasons}]
+    return [next((new for new in unreliable if _should_replace(new, row)), row) for row in stored]
 
 
 def _load_saturated_experiments(run_dir: Path) -> Iterator[RunTables]:
-    """Yields the tables of each judged experiment that has a saturated cell."""
+    """Yields the tables of each tested experiment that has a saturated cell."""
     for path in result_tables.list_run_directories(run_dir):
         try:
             if "saturated" in {*run_directory.read_table(path, "runs")["kind"]}:
@@ -45,7 +46,7 @@ def _load_saturated_experiments(run_dir: Path) -> Iterator[RunTables]:
             continue
 
 
-def _judge_again(
+def _evaluate_again(
     claim_ids: set[str], tables: Sequence[RunTables], manifest: Mapping[str, Any]
 ) -> list[Verdict]:
     names = [name for name in claims.names() if claims.load(name).CLAIM.id in claim_ids]
@@ -57,15 +58,15 @@ def _judge_again(
 
 
 def _should_replace(new: Verdict, old: Verdict) -> bool:
-    """Returns whether a new verdict replaces a stored one. Both must judge the same runs. A refuted
+    """Returns whether a new verdict replaces a stored one. Both must test the same runs. A refuted
     claim stays refuted unless the new verdict is blocked."""
     is_final = old.verdict == REFUTED and not new.blocked
     return _has_same_runs(new, old) and not is_final
 
 
 def _has_same_runs(new: Verdict, old: Verdict) -> bool:
-    """Returns whether two verdicts judge the same part of a claim on the same runs. Only the
-    conditions that both name are compared, and not the sizes, because a validation may have judged
+    """Returns whether two verdicts are about the same part of a claim on the same runs. Only the
+    conditions that both name are compared, and not the sizes, because a validation may have tested
     further sizes."""
     if (new.claim, new.part, new.evidence) != (old.claim, old.part, old.evidence):
         return False

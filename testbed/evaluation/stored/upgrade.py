@@ -63,8 +63,8 @@ def _count_matching(row: Verdict, runs: pd.DataFrame) -> int:
 def _evaluate_each_look(
     name: str, tables: Sequence[RunTables], manifest: Mapping[str, Any]
 ) -> Iterator[Finding]:
-    """Yields a claim's findings at each interim analysis. A validation may have decided the claim
-    before it repeated an experiment for other claims."""
+    """Yields a claim's measurements at each look (interim analysis). A validation may have decided
+    the claim before it repeated an experiment for other claims."""
     if "experiment" in manifest:
         yield from claims.on_experiment(name, tables[0])
         return

@@ -1,4 +1,4 @@
-"""Results for other programs.
+"""Exports results as files and DataFrames for other programs.
 
 `table_csv` and `runs_csv` are for spreadsheets, and `table_files` writes the screen as text, or in
 the `table_formats` Markdown and LaTeX. `frames` makes DataFrames, and `junit` a report for CI

@@ -1,4 +1,5 @@
-"""Summaries and verdicts as tidy DataFrames: a row for each observation, a value in each field."""
+"""Converts summaries and verdicts to DataFrames, with a row for each observation and a value in
+each field."""
 
 import json
 import math

@@ -1,4 +1,4 @@
-"""The runs of a result for a spreadsheet: a row for each run, with the metrics of `table.csv`.
+"""Writes the runs of a result as CSV: a row for each run, with the metrics of `table.csv`.
 
 The mean of a column over a cell's rows is the mean in the table. So a void run has no values, and a
 time that a run never reached is `inf`: an empty field would hide the failure.

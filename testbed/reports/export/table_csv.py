@@ -1,4 +1,4 @@
-"""The table of a result for a spreadsheet: a row for each cell, with plain numbers.
+"""Writes the table of a result as CSV: a row for each cell, with plain numbers.
 
 Each metric has its own name and unit, as in `Result.cells`: seconds and bytes, where the terminal
 shows ms and kB. The terminal's marks, such as `*` and `>`, become a column of notes.
@@ -62,7 +62,7 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
         mismatches = [describe_mismatches(measure, rows) for measure in measures]
         records = []
         for row in rows:
-            record: Record = {"runs": figures.healthy(row), "void_runs": row["voided"]}
+            record: Record = {"runs": figures.count_valid_runs(row), "void_runs": row["voided"]}
             record["runs_note"] = "; ".join(
                 remark_lines.describe_interval_omissions([row], with_remedy=False)
             )
@@ -136,7 +136,7 @@ def describe_measure(measure: Measure, row: Row, mismatch: str) -> Record:
             f"{name}_note": obstacle
         }
     until = measure.figure.counted([row]) or equal_terms.describe_count_end(name, row)
-    is_of_some_runs = metrics.load(name).OF == "run" and mean.runs < figures.healthy(row)
+    is_of_some_runs = metrics.load(name).OF == "run" and mean.runs < figures.count_valid_runs(row)
     wait = row.get("late_by_polling", {}).get(name)
     notes = [
         f"counted {until}" if until else "",

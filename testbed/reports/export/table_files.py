@@ -1,4 +1,4 @@
-"""The screen of a stored result as a file: verdicts, table, footnotes, faults and network.
+"""Writes the screen of a stored result to a file: verdicts, table, footnotes, faults and network.
 
 A file has all cells, also if the terminal shows only some.
 """

@@ -1,4 +1,4 @@
-"""The screen's table as Markdown or LaTeX, for a report that is handed in.
+"""Formats the results table as Markdown or LaTeX.
 
 A document is a list of tables and paragraphs. All their texts are escaped, so a user's name never
 becomes markup.

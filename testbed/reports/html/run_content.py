@@ -137,7 +137,7 @@ def _list_claims(
     """Returns the claims for the page. Those that the runs cannot test are omitted, unless the user
     asked for them."""
     if not (validated or manifest.get("script", {}).get("shows_open")):
-        verdicts = wording.select_judgeable(verdicts)
+        verdicts = wording.select_testable(verdicts)
     cannot_run = manifest.get("left_out_because") or {}
     left_out = [name for name in manifest.get("left_out") or () if name not in cannot_run]
     return make_claim_entries(verdicts, left_out, of_script="script" in manifest)

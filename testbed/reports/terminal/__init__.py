@@ -1,4 +1,4 @@
-"""The output of the commands.
+"""Prints the output of the commands.
 
 The output of an experiment is built in this order:
 
@@ -9,7 +9,7 @@ The output of an experiment is built in this order:
 3. `outcome` prints `verdict_blocks`, the table, the health of the runs, `verdict_lines` and
    `clock_lines`.
 
-`verdict_blocks` has `threshold_lines` for each configuration, and the `remedy_commands` that would
-decide open claims. A validation prints `validation_summary` instead, and `live` shows the epidemic
-while it runs.
+`verdict_blocks` has `threshold_lines` for each configuration, and the commands that would decide
+open claims. A validation prints `validation_summary` instead, and `live` shows the epidemic while
+it runs.
 """

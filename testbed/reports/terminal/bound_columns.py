@@ -1,4 +1,4 @@
-"""The means of the metrics that have a bound, for the table and for a single cell."""
+"""Formats the means of the metrics that have a threshold, for a table or for a single cell."""
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace

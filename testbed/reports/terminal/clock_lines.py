@@ -1,4 +1,4 @@
-"""The lines in which a result says that its hosts skipped idle time."""
+"""Writes the lines that say that a result was measured in virtual time."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from decimal import ROUND_CEILING, Context

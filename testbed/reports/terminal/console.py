@@ -1,4 +1,4 @@
-"""The terminal, for text that may contain users' names and paths."""
+"""Prints text that may contain users' names and paths to the terminal."""
 
 import os
 

@@ -1,7 +1,7 @@
-"""The table of an answer, for the terminal and for pages.
+"""Formats the results table, for the terminal and for pages.
 
-Each cell is a row. Each measure has its mean, and its factor against the baseline. A series ends
-with a row for the change from its first cell to its last.
+Each cell is a row. Each measure (a metric with a column) has its mean, and its ratio to the
+baseline. A series ends with a row for the change from its first cell to its last.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -10,7 +10,7 @@ from operator import methodcaller
 from typing import Any
 
 from testbed.evaluation.effects import comparability
-from testbed.evaluation.effects.axes import RIVALS, TableCell, group_by
+from testbed.evaluation.effects.axes import BY_PROTOCOL, TableCell, group_by
 from testbed.evaluation.effects.compared_measures import COVERAGE, MISSED, UNTESTED, Measure
 from testbed.evaluation.effects.comparison_table import Table
 from testbed.evaluation.effects.contrasts import NO_TEST, CellComparison, MeasureEffect
@@ -293,7 +293,9 @@ def _explain_missing_test(line: CellComparison, effect: MeasureEffect) -> str:
     if effect.shape == NO_TEST:
         return "runs missed hosts or were cut short"
     rows = [cell.row for cell in line.cells]
-    if line.axis == RIVALS and not comparability.faults_struck_equally(rows, effect.measure.shown):
+    if line.axis == BY_PROTOCOL and not comparability.faults_struck_equally(
+        rows, effect.measure.shown
+    ):
         return "faults affected the rows unequally"
     return "there are too few independent runs"
 
@@ -318,12 +320,12 @@ def _choose_setting_columns(table: Table, cells: Sequence[TableCell]) -> tuple[l
     none does). For the series, the numeric setting with the most values is preferred."""
     grid, differing = table.grid, row_settings.list_differing([cell.settings for cell in cells])
     keys = [n for n in differing if n != "protocol" and all(n in c.settings for c in cells)]
-    has_rivals = "protocol" in table.baseline
+    has_several_protocols = "protocol" in table.baseline
     axes = [
         axis
         for axis in grid.axes
         if axis in differing and any(line.axis == axis for line in table.lines)
-        if axis not in table.baseline or (has_rivals and axis in grid.numeric)
+        if axis not in table.baseline or (has_several_protocols and axis in grid.numeric)
         if axis in keys or axis in grid.numeric
     ]
     axes.sort(key=lambda axis: (axis in grid.numeric, len({c.settings.get(axis) for c in cells})))

@@ -1,4 +1,4 @@
-"""An entry of a table, and the signs that mark a time which some runs did not reach."""
+"""Defines a table entry, and the signs that mark a time which some runs did not reach."""
 
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -1,4 +1,4 @@
-"""The tables of a validation's main results: latency, core load and fault tolerance.
+"""Builds the tables of a validation's main results: latency, core load and fault tolerance.
 
 They are data for the terminal, the HTML report and the published pages. The figures come from the
 protocols' code, emulated if possible, and never from a model or from unreliable runs.

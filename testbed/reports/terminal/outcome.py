@@ -1,4 +1,4 @@
-"""The result of a command: verdicts, a summary, the health of the runs, and the run directory."""
+"""Prints the result of a command, or returns it as JSON: verdicts, table, health and paths."""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -103,7 +103,7 @@ class Outcome:
         return (
             self.verdicts
             if self.brief or self.shows_open
-            else wording.select_judgeable(self.verdicts)
+            else wording.select_testable(self.verdicts)
         )
 
     def document(self) -> dict[str, Any]:
@@ -167,7 +167,7 @@ class Outcome:
             console.say(f"not healthy: {reason}", style="yellow", indent=2)
         for remark in text_tables.list_health_remarks(self.health):
             console.say(remark)
-        if self.brief and (missing_parts := wording.describe_partly_judged(self.verdicts)):
+        if self.brief and (missing_parts := wording.describe_partly_tested(self.verdicts)):
             console.say(f"only some parts were tested: {missing_parts}")
         self._show_changed_settings(console)
         for note in self.notes:

@@ -395,7 +395,9 @@ def _format_finite_entry(figure: Figure, row: Row, decimals: int) -> TableEntry:
         omits_delay = equal_terms.omits_delay(figure.metric, row)
         sign = entry_marks.AT_LEAST if omits_delay else entry_marks.MORE_THAN
         shown = TableEntry(sign + figures.number(estimate.value).replace(",", ""), sign=sign)
-    lacks_runs = estimate.runs < figures.healthy(row) and measures.load(figure.metric).OF == "run"
+    lacks_runs = (
+        estimate.runs < figures.count_valid_runs(row) and measures.load(figure.metric).OF == "run"
+    )
     return shown._replace(text=f"{shown.text} (n={estimate.runs})") if lacks_runs else shown
 
 

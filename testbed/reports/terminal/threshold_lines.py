@@ -1,4 +1,4 @@
-"""The lines below a threshold: each configuration, its verdict, and the figure that decided it.
+"""Writes the lines below a threshold: each configuration, its verdict, and the deciding figure.
 
 push  no loss   open     met by 20 of 20 runs, but 59 are needed
 push  40% loss  refuted  met by 14 of 20 runs

@@ -1,4 +1,4 @@
-"""The list of a validation's claims, which `--details` prints: a line for each, with its figure.
+"""Lists a validation's claims for `--details`: a line for each, with its main figure.
 
 The words are the claims' own (`Part.summary`). Claims that hold are grouped by their evidence:
 emulation, simulation or a model. Partly tested, refuted and open claims follow, and then the

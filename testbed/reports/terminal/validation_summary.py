@@ -1,5 +1,5 @@
-"""The summary of a validation: the answer, refuted and open claims, the main results, and what was
-not tested.
+"""Builds the summary of a validation: its headline, the refuted and open claims, the main results,
+and what was not tested.
 
 The terminal, the HTML report and the published pages all show this record. It needs only the
 verdicts and the manifest, so a stored validation has the same summary as a new one.

@@ -1,4 +1,4 @@
-"""The verdicts on a user's claims, which stand above the table.
+"""Prints the verdicts on a user's claims above the table.
 
 Core packets per round = O(1), measured while all hosts gossip, over 16 to 256 hosts
   gateway  holds    2.0 to 2.0

@@ -1,4 +1,5 @@
-"""The few lines on an experiment's health and claims. `--details` prints tables in their place."""
+"""Summarizes an experiment's health and claims in a few lines. `--details` prints tables
+instead."""
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -7,13 +7,13 @@ from collections.abc import Sequence
 from dataclasses import fields
 from functools import partial
 
-from testbed.evaluation.effects.axes import RIVALS
+from testbed.evaluation.effects.axes import BY_PROTOCOL
 from testbed.evaluation.effects.comparison_table import Table
 from testbed.evaluation.evaluation import Evaluation
 from testbed.evaluation.expect import user_claims
 from testbed.evaluation.rows import figures
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import healthy
+from testbed.evaluation.rows.figures import count_valid_runs
 from testbed.summary.answer import (
     cell_sentences,
     remark_lines,
@@ -46,7 +46,7 @@ def make_answer(
     for kind, kind_rows in evaluation.rows_by_kind.items():
         if kind in evaluation.comparisons:
             _add_table(answer, evaluation.comparisons[kind], bounds)
-        elif any(map(healthy, kind_rows)):
+        elif any(map(count_valid_runs, kind_rows)):
             answer.statements.append(_NO_MULTICAST)
             faults = remark_lines.describe_faults(kind_rows, figures.of(kind_rows), swept)
             answer.caveats += faults
@@ -84,7 +84,7 @@ def _add_table(answer: Answer, table: Table, bounds: Sequence[Verdict]) -> None:
 
     # The screen compares each cell with the baseline, and the two ends of each series.
     printed = [*table.against_baseline.values()]
-    printed += (line.between_ends for line in table.lines if line.axis != RIVALS)
+    printed += (line.between_ends for line in table.lines if line.axis != BY_PROTOCOL)
     notes += table_notes.list_footnotes(table, printed, stated)
     notes += table_notes.list_caveats(table, printed, stated)
     # With `--details`, the screen also has the headline's remaining sentences.

@@ -22,7 +22,7 @@ from testbed.verdicts.verdict import REFUTED, Verdict
 
 def describe_results(table: Table, alone: Sequence[TableCell]) -> tuple[list[Note], list[Note]]:
     """Returns two lists: sentences on the cells that missed hosts and on the cells in `alone`,
-    and the sentences among them that must also stand below the table."""
+    and the sentences among them that must also appear below the table."""
     results = [*_describe_failures(table, with_costs=not table.lines)]
     results += (Note(_describe_cell(table, cell)) for cell in alone)
     # No column says that a detector ignored a pause, or why nothing can be compared.
@@ -53,9 +53,9 @@ def choose_cells_to_describe(table: Table) -> list[TableCell]:
 def _describe_cell(table: Table, cell: TableCell, *, with_costs: bool = True) -> str:
     measures = table.default_measures if with_costs else []
     text = result_words.describe_result(cell.row, table.shown, measures, table.rows)
-    size_is_said = result_words.states_size(cell.row, table.shown)
+    states_size = result_words.states_size(cell.row, table.shown)
     return prefix_conditions(
-        table, [cell], f"{table.grid.names([cell])[0]} {text}", not size_is_said
+        table, [cell], f"{table.grid.names([cell])[0]} {text}", not states_size
     )
 
 
@@ -106,14 +106,14 @@ def _describe_failures(table: Table, *, with_costs: bool) -> Iterator[Note]:
     worst, *others = table.failed
     yield Note(_describe_cell(table, worst, with_costs=with_costs))
     if others:
-        shares = figures.span([100 * table.shown.share(cell.row) for cell in others], 100, "%")
+        fractions = figures.span([100 * table.shown.share(cell.row) for cell in others], 100, "%")
         hosts = compared_measures.name_counted_hosts([cell.row for cell in others])
         if table.shown.topic is figures.REPLICAS:
-            shares += " of the replicas"
+            fractions += " of the replicas"
         elif table.shown.topic is figures.SINGLE and hosts != compared_measures.ALL_HOSTS:
-            shares += f" of the {hosts}"
+            fractions += f" of the {hosts}"
         subject = name_cells(table, others, f"{len(others)} more cells")
-        yield Note(f"{subject} also had incomplete coverage ({shares})")
+        yield Note(f"{subject} also had incomplete coverage ({fractions})")
     yield from list_causes_of_misses(table)
 
 
@@ -143,7 +143,7 @@ def _describe_missed_pattern(table: Table, cell: TableCell) -> str:
 
 
 def describe_broken_bounds(table: Table, bounds: Sequence[Verdict]) -> Iterator[str]:
-    """Yields sentences that say which cells broke each bound, or refutation the only cell did. The
+    """Yields sentences that say which cells exceeded each threshold, or how the only cell did. The
     stored verdicts `bounds` overrule the verdicts in the rows."""
     refuted = {each.part: each.refutation for each in bounds if each.verdict == REFUTED}
     if bounds and len(table.grid.cells) == 1 and not table.swept:

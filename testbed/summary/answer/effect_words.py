@@ -4,12 +4,12 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from testbed.evaluation.effects.axes import RIVALS
+from testbed.evaluation.effects.axes import BY_PROTOCOL
 from testbed.evaluation.effects.compared_measures import (
-    CHANCE,
-    CLEAR,
     COVERAGE,
+    NOT_SIGNIFICANT,
     SAME,
+    SIGNIFICANT,
     UNTESTED,
 )
 from testbed.evaluation.effects.comparison_table import Table
@@ -18,7 +18,7 @@ from testbed.evaluation.effects.contrasts import (
     HIGHER,
     LOWER,
     NO_TEST,
-    UNFAIR,
+    NOT_COMPARABLE,
     CellComparison,
     MeasureEffect,
 )
@@ -30,12 +30,12 @@ from testbed.summary.answer.result_words import join_clauses
 def describe_axes(tables: Sequence[Table]) -> str:
     """Returns a title that names the varied settings: `the effects of the loss and the
     protocol`."""
-    nouns = {"nodes": "network size", "loss_ratio": "packet loss", RIVALS: "the protocol"}
+    nouns = {"nodes": "network size", "loss_ratio": "packet loss", BY_PROTOCOL: "the protocol"}
     axes = dict.fromkeys(
         axis
         for table in tables
         for line in table.lines
-        for axis in (table.paired_settings if line.axis == RIVALS else [line.axis])
+        for axis in (table.paired_settings if line.axis == BY_PROTOCOL else [line.axis])
     )
     named = join_or_count([nouns.get(axis, axis) for axis in axes] or ["nothing"], "settings")
     return f"the effects of {named}"
@@ -61,33 +61,33 @@ FIELDS = (
 
 def format_entry(line: CellComparison, effect: MeasureEffect) -> tuple[str, str]:
     """Returns the means and the change in words: `3.7 to 9.6` and `2.6 times`."""
-    change = _describe_change(effect, of_rivals=line.axis == RIVALS)
+    change = _describe_change(effect, between_protocols=line.axis == BY_PROTOCOL)
     return _format_means(line, effect, " vs ", unit=False), f"{change} {effect.part}".rstrip()
 
 
 def format_factor(line: CellComparison, index: int, *, interval: bool = False) -> str:
-    """Returns the change in measure number `index` from the first cell to the last: a growth
-    law, `flat`, `×2.6`, or `(×1.1)` if it is not significant; "" if the means are missing or
-    not comparable. The coverage, and a mean of 0, give a word such as `lower`, or "".
-    `interval` appends the confidence interval to a ratio."""
+    """Returns the change in measure number `index` from the first cell to the last: a growth rate,
+    `flat`, `×2.6`, or `(×1.1)` if it is not significant; "" if the means are missing or not
+    comparable. The coverage, and a mean of 0, give a word such as `lower`, or "". `interval`
+    appends the confidence interval to a ratio."""
     effect, rows = line.effects[index], [line.cells[0].row, line.cells[-1].row]
-    measure, is_clear = effect.measure, effect.result == CLEAR
+    measure, is_significant = effect.measure, effect.result == SIGNIFICANT
     lacks_mean = any(measure.obstacle(row) or measure.is_lower_bound(row) for row in rows)
     is_biased = any(measure.is_biased(cell.row) for cell in line.cells)
-    if lacks_mean or is_biased or effect.shape == UNFAIR:
+    if lacks_mean or is_biased or effect.shape == NOT_COMPARABLE:
         return ""
     first, last = map(measure.value, rows)
     if measure.kind == COVERAGE or not first:
-        return effect.verdict if is_clear else ""
-    if _is_flat(line, effect) or (is_clear and effect.shape):
-        return _describe_change(effect, of_rivals=False)
+        return effect.verdict if is_significant else ""
+    if _is_flat(line, effect) or (is_significant and effect.shape):
+        return _describe_change(effect, between_protocols=False)
     if not last:
-        return LOWER if is_clear else f"({LOWER})"
+        return LOWER if is_significant else f"({LOWER})"
     ratio = last / first
-    text = figures.numbers([ratio, 1])[0] if is_clear else figures.number(ratio)
+    text = figures.numbers([ratio, 1])[0] if is_significant else figures.number(ratio)
     if len(text.lstrip("0.")) == 1:  # two digits, even if the second is a zero
         text += "0" if "." in text else ".0"
-    text = f"×{text}" if is_clear else f"(×{text})"
+    text = f"×{text}" if is_significant else f"(×{text})"
     if interval and not math.isnan(effect.interval[0]):
         low, high = effect.interval
         ends = figures.numbers([low, min(high, 1e9), 1])
@@ -100,12 +100,14 @@ def is_in_parentheses(line: CellComparison, index: int) -> bool:
     because the difference is not significant."""
     effect = line.effects[index]
     return (
-        effect.result != CLEAR and not _is_flat(line, effect) and bool(format_factor(line, index))
+        effect.result != SIGNIFICANT
+        and not _is_flat(line, effect)
+        and bool(format_factor(line, index))
     )
 
 
 def _is_flat(line: CellComparison, effect: MeasureEffect) -> bool:
-    return effect.shape == FLAT or (effect.result == SAME and line.axis != RIVALS)
+    return effect.shape == FLAT or (effect.result == SAME and line.axis != BY_PROTOCOL)
 
 
 def describe_comparison(line: CellComparison) -> str:
@@ -116,11 +118,11 @@ def describe_comparison(line: CellComparison) -> str:
         if amounts:
             verb = {HIGHER: "rose from", LOWER: "fell from"}.get(effect.verdict, "went from")
             verb = "went from" if effect.part else verb
-            is_static = line.axis == RIVALS or effect.is_constant
+            is_static = line.axis == BY_PROTOCOL or effect.is_constant
             verb = "was" if is_static else verb
             change = format_entry(line, effect)[1]
-            is_said = not is_static and change in (HIGHER, LOWER)
-            clauses.append(f"{noun} {verb} {amounts}" + ("" if is_said else f" ({change})"))
+            is_stated = not is_static and change in (HIGHER, LOWER)
+            clauses.append(f"{noun} {verb} {amounts}" + ("" if is_stated else f" ({change})"))
     return f"{line.name} {line.heading}: {join_clauses(clauses) or 'nothing can be compared'}"
 
 
@@ -128,11 +130,11 @@ def _format_means(line: CellComparison, effect: MeasureEffect, against: str, *, 
     rows, joint = [cell.row for cell in effect.with_ends or effect.shown], " to "
     if not rows:
         return ""
-    if line.axis == RIVALS:
+    if line.axis == BY_PROTOCOL:
         rows, joint = rows[::-1], against
     elif effect.is_constant:
         rows = rows[:1]
-    return effect.measure.amounts(rows, joint, unit=unit, apart=effect.result == CLEAR)
+    return effect.measure.amounts(rows, joint, unit=unit, apart=effect.result == SIGNIFICANT)
 
 
 def list_records(line: CellComparison) -> Iterator[dict[str, Any]]:
@@ -160,13 +162,13 @@ def list_records(line: CellComparison) -> Iterator[dict[str, Any]]:
         }
 
 
-def _describe_change(effect: MeasureEffect, *, of_rivals: bool) -> str:
+def _describe_change(effect: MeasureEffect, *, between_protocols: bool) -> str:
     """Returns the change in words, such as `2.6 times`, `like N`, `flat` or `unclear`."""
     if effect.shape:
         return effect.shape
-    if effect.result != CLEAR:
-        same = "alike" if of_rivals else FLAT
-        return {SAME: same, CHANCE: "unclear", UNTESTED: NO_TEST}[effect.result]
+    if effect.result != SIGNIFICANT:
+        same = "alike" if between_protocols else FLAT
+        return {SAME: same, NOT_SIGNIFICANT: "unclear", UNTESTED: NO_TEST}[effect.result]
     if effect.measure.kind == COVERAGE or not effect.ratio > 0:
         return effect.verdict
     return f"{figures.numbers([effect.ratio, 1])[0]} times"

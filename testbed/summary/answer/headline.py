@@ -1,10 +1,10 @@
-"""The answer to the question for which a run was made, as one text.
+"""Summarizes a result in one text, the headline.
 
-It is made from the rows of a summary, so the terminal, `--json` and the pages say the same. Each
-main comparison of the effects is a sentence in one fixed wording:
+It is made from the rows of a summary, so the terminal, `--json` and the pages agree. Each main
+comparison becomes a sentence in one fixed wording:
 
     Push from 0% to 30% loss: the time to reach all hosts rose from 4.6 to 6.9 rounds (1.5 times),
-    the core's load went from 17 to 16 packets a round (unclear), and the cost rose from ...
+    the core load went from 17 to 16 packets per round (unclear), and the cost rose from ...
 """
 
 from collections.abc import Sequence

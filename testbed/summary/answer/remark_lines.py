@@ -1,4 +1,4 @@
-"""The sentences that qualify the effects. They count hosts and runs."""
+"""Writes the caveats on how the runs went: their faults, early ends and unequal rounds."""
 
 from collections.abc import Iterator, Sequence
 from itertools import compress
@@ -10,7 +10,7 @@ from testbed.evaluation.effects import comparability, row_results, varied
 from testbed.evaluation.effects.compared_measures import COVERAGE, TIME
 from testbed.evaluation.rows import cell_row, equal_terms, figures
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import Figures, healthy
+from testbed.evaluation.rows.figures import Figures, count_valid_runs
 from testbed.experiment.faults.kinds import KINDS
 from testbed.experiment.probes import recurring_timers
 from testbed.experiment.probes.steady_state import LONG_RUN_ROUNDS
@@ -26,9 +26,9 @@ from testbed.summary.notes import (
 )
 
 _MS_PER_S = 1e3
-_USUAL_LATE_MS, _LATE_SHARE = 10, 0.02
-"""Lateness is named if it exceeds a few turns of the scheduler, and this share of the time. Over
-five hops, that may be a tenth of the time."""
+_NORMAL_LATENESS_MS, _LATE_RATIO = 10, 0.02
+"""Waiting for a CPU is mentioned if it exceeds both a few time slices of the scheduler, and this
+fraction of the measured time. Over five hops, it may then add 10%."""
 _LATE = {
     "after_end": "{runs} ended before {faults} took effect",
     "after_delivery": "{faults} began only after the last delivery in {runs}",
@@ -105,18 +105,18 @@ def describe_faults(rows: Sequence[Row], shown: Figures, swept: Sequence[str]) -
 
 def describe_limits(
     rows: Sequence[Row],
-    answered: Sequence[Row],
+    stated: Sequence[Row],
     explained: Sequence[Row],
     shown: Figures,
     swept: Sequence[str],
 ) -> Iterator[Note]:
     """Yields caveats on the results, such as stopped runs and unequal rounds. The caveats on times
-    cover only the `answered` rows, which the headline mentions. The `explained` rows already have a
+    cover only the `stated` rows, which the headline mentions. The `explained` rows already have a
     sentence on why they missed hosts."""
     names = varied.label_rows(rows, swept)
     yield from _describe_stopped_runs(rows, names, explained)
     yield from _describe_endings(rows, names, explained, shown)
-    if void := [place for place, row in enumerate(rows) if not healthy(row)]:
+    if void := [place for place, row in enumerate(rows) if not count_valid_runs(row)]:
         cells = (
             _describe_common_settings(rows, names, void)[0]
             if len(void) == 1
@@ -125,10 +125,10 @@ def describe_limits(
         yield Note(f"no run{cells} is valid")
     if shown.topic is figures.SINGLE and figures.has_programs(rows):
         yield from _describe_program_counts(rows, names)
-    if answered:
+    if stated:
         yield from (
-            *_describe_rounds(answered, shown),
-            *_describe_lateness(answered, shown),
+            *_describe_rounds(stated, shown),
+            *_describe_lateness(stated, shown),
             *_describe_backlog(rows),
         )
 
@@ -147,7 +147,7 @@ def describe_runs(rows: Sequence[Row], shown: Figures, kind: str = "") -> Iterat
 def describe_load_sample(rows: Sequence[Row]) -> Iterator[str]:
     """Yields a sentence on the number and length of the runs of a single saturated cell."""
     if len(rows) == 1 and (length := describe_length(rows)):
-        runs = healthy(rows[0])
+        runs = count_valid_runs(rows[0])
         sample = f"the mean of {runs:,} runs" if runs > 1 else "from a single run"
         yield f"the load is {sample}{length}"
 
@@ -155,7 +155,7 @@ def describe_load_sample(rows: Sequence[Row]) -> Iterator[str]:
 def describe_length(rows: Sequence[Row]) -> str:
     """Returns the length of saturated runs, as in ` of 6 to 25 rounds`; "" unless all runs are
     saturated."""
-    lengths = [row.get("measured_rounds", []) for row in rows if healthy(row)]
+    lengths = [row.get("measured_rounds", []) for row in rows if count_valid_runs(row)]
     if not (lengths and all(lengths)):
         return ""
     ends = sorted({min(each[0] for each in lengths), max(each[1] for each in lengths)})
@@ -201,10 +201,10 @@ def explain_misses(rows: Sequence[Row], shown: Figures, among: Sequence[Row]) ->
     all rows of the table."""
     if len(rows) == 1 and (shown.topic is figures.MEMBERS or rows[0].get("stalled_rounds")):
         return result_words.explain_misses(rows[0], shown, among)
-    total, causes = sum(map(healthy, rows)), []
+    total, causes = sum(map(count_valid_runs, rows)), []
     runs = f"{'all ' if len(rows) > 1 else ''}{total:,} {'runs' if total > 1 else 'run'}"
-    shares = (figures.figure("died_out").mean(row) for row in rows)
-    if count := sum(round(each.value * each.runs) for each in shares if each.value > 0):
+    fractions = (figures.figure("died_out").mean(row) for row in rows)
+    if count := sum(round(each.value * each.runs) for each in fractions if each.value > 0):
         causes.append(f"the multicast stopped spreading early in {count:,} of {runs}")
     if stopped := [row for row in rows if figures.stopped(row, among)]:
         count = sum(figures.stopped(row, among) for row in stopped)
@@ -319,7 +319,7 @@ def _describe_endings(
             f"{_format_runs(rows, names, due)} ended with failure reports outstanding; {remedy}"
         )
     window = figures.figure("window_rounds")
-    silent = [healthy(row) if window.mean(row).value == 0 else 0 for row in rows]
+    silent = [count_valid_runs(row) if window.mean(row).value == 0 else 0 for row in rows]
     if figures.is_saturated(rows) and any(silent):
         keys = "see retention and warmup_rounds"
         yield Note(f"no host sent after the warm-up in {_format_runs(rows, names, silent)}; {keys}")
@@ -329,7 +329,7 @@ def _format_runs(rows: Sequence[Row], names: Sequence[str], counts: Sequence[int
     words, cells = _describe_common_settings(
         rows, names, [place for place, count in enumerate(counts) if count]
     )
-    count, total = sum(counts), sum(map(healthy, cells))
+    count, total = sum(counts), sum(map(count_valid_runs, cells))
     of_table = not words and len(rows) > 2 and count < total  # the answer may be about fewer rows
     return (
         f"{count:,} of {total:,} run{'s' if total > 1 else ''}{' overall' if of_table else words}"
@@ -375,8 +375,10 @@ def _describe_program_counts(rows: Sequence[Row], names: Sequence[str]) -> Itera
 
 def explain_bound_on_reach(rows: Sequence[Row]) -> Iterator[Note]:
     """Yields a caveat if a bound on `reach` also counts hosts that a fault removed."""
-    struck = filter(figures.removed, rows)
-    if any(bound["metric"] == "reach" for row in struck for bound in row.get("bounds", ())):
+    with_removed_hosts = filter(figures.removed, rows)
+    if any(
+        bound["metric"] == "reach" for row in with_removed_hosts for bound in row.get("bounds", ())
+    ):
         yield Note("the bound on reach also counts the hosts that a fault removed")
 
 
@@ -405,12 +407,12 @@ def _describe_rounds(rows: Sequence[Row], shown: Figures) -> Iterator[Note]:
 
 
 def _describe_lateness(rows: Sequence[Row], shown: Figures) -> Iterator[Note]:
-    """Yields a caveat if waits for a processor are a noticeable part of times in milliseconds."""
+    """Yields a caveat if waits for a CPU are a noticeable part of times in milliseconds."""
     if shown.time and shown.time.factor == _MS_PER_S:
         late_ms, time_ms = max(
             (_MS_PER_S * row.get("receive_p99_s", 0), shown.time.mean(row).value) for row in rows
         )
-        if late_ms >= max(_USUAL_LATE_MS, _LATE_SHARE * time_ms):
+        if late_ms >= max(_NORMAL_LATENESS_MS, _LATE_RATIO * time_ms):
             yield Note(f"the times include waiting for a CPU: {late_ms:,.0f} ms per hop at p99")
 
 

@@ -1,4 +1,4 @@
-"""The result of one cell in words: how many hosts it reached, in what time, and at what cost."""
+"""Describes the result of one cell: how many hosts it reached, in what time, and at what cost."""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -7,7 +7,7 @@ from testbed.evaluation.effects.compared_measures import COST, LOAD, MISTAKES, M
 from testbed.evaluation.effects.row_results import has_failed, has_figures
 from testbed.evaluation.rows import cell_row, equal_terms, figures
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import Figure, Figures, healthy, part_of
+from testbed.evaluation.rows.figures import Figure, Figures, count_valid_runs, part_of
 from testbed.spelling import join_or_count
 
 
@@ -52,13 +52,16 @@ def has_cause(row: Row, shown: Figures, among: Sequence[Row]) -> bool:
         return bool(row.get("runs_with_reports_due"))
     if shown.topic is figures.REPLICAS:
         died_out = max(0, _get_mean("died_out", row))
-        return figures.stopped(row, among) / healthy(row) + died_out + shown.share(row) > 1 - 1e-9
+        return (
+            figures.stopped(row, among) / count_valid_runs(row) + died_out + shown.share(row)
+            > 1 - 1e-9
+        )
     return shown.topic is not figures.FLIPS
 
 
 def explain_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
     """Returns why the runs of a row missed hosts; "" if that is not known."""
-    runs, causes = healthy(row), []
+    runs, causes = count_valid_runs(row), []
     if shown.topic is figures.MEMBERS:
         which = _describe_run_count(row["runs_with_reports_due"], runs)
         verb = "ended" if shown.share(row) else "may have ended"  # it may never report anything
@@ -79,7 +82,7 @@ def explain_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
             causes.append(f"{silence} (stopped after {describe_horizons([row])})")
         else:
             causes.append(f"{which} ended at {limit}, after {describe_horizons([row])}")
-    # Only the share of a stream counts the hosts that were cut off as missed.
+    # Only the fraction of a stream counts the hosts that were cut off as missed.
     if cell_row.is_stream(row) and (cut_off := figures.hosts("cut_off", row)):
         hosts = part_of(cut_off, row["nodes"])
         causes.append(f"{hosts} {'host was' if hosts == '1' else 'hosts were'} cut off")
@@ -121,14 +124,14 @@ def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
     """Returns the overall result of rows that cannot be compared, such as the range of their
     delivered shares; "" if there is none, or if all runs of a row are void. It continues the
     sentence `push ran with 8 hosts`."""
-    if not all(map(healthy, rows)):  # nothing is known of a cell whose runs are all void
+    if not all(map(count_valid_runs, rows)):  # nothing is known of a cell whose runs are all void
         return ""
     topic, rows = shown.topic, [*filter(figures.has_result, rows)]
     if topic and topic.best is None:
         return "" if any(map(shown.share, rows)) else f", and {describe_no_load(topic, rows)}"
-    shares, delivered = [100 * _get_mean(figures.STREAM.metric, row) for row in rows], ""
-    if all(map(math.isfinite, shares)):
-        delivered = f", and delivered {figures.span(shares, 100, '%')} of the multicasts"
+    fractions, delivered = [100 * _get_mean(figures.STREAM.metric, row) for row in rows], ""
+    if all(map(math.isfinite, fractions)):
+        delivered = f", and delivered {figures.span(fractions, 100, '%')} of the multicasts"
     if not any(map(figures.has_receiver, rows)):
         receiver = f"{describe_no_receiver(rows)} that was up and connected at the end"
         return f"{delivered}, but {receiver}"
@@ -188,16 +191,16 @@ def describe_achievement(row: Row, shown: Figures) -> str:
             parts = (f"{part_of(each, nodes)} {word}" for word, each in counts.items() if each)
             hosts += f" ({', '.join(parts)})"
         elif varies and (complete := row.get("runs_reaching_all")):
-            hosts += f" (all hosts in {complete:,} of {healthy(row):,} runs)"
+            hosts += f" (all hosts in {complete:,} of {count_valid_runs(row):,} runs)"
         return topic.whole.format(f"all {nodes:,} hosts" if count == nodes else hosts)
-    share = shown.share(row)
+    fraction = shown.share(row)
     if topic.best is None:
         mean = figures.figure(topic.metric).mean(row)
         load, interval = format_with_interval(mean)
         is_one = (figures.number(mean.value) if mean.is_rough else load) == "1"
         return topic.part.format(load, s="" if is_one else "s") + interval
-    text = topic.part.format(format_percent(1 - share if topic is figures.FLIPS else share))
-    is_stream = cell_row.is_stream(row)  # its shares include hosts that are cut off
+    text = topic.part.format(format_percent(1 - fraction if topic is figures.FLIPS else fraction))
+    is_stream = cell_row.is_stream(row)  # its fractions include hosts that are cut off
     left_out = figures.hosts("dead", row) if is_stream else figures.removed(row)
     if topic in (figures.STREAM, figures.REPLICAS) and left_out:
         text += f" that {'was' if topic is figures.STREAM else 'were'} "
@@ -206,8 +209,8 @@ def describe_achievement(row: Row, shown: Figures) -> str:
     return f"{text}, although the replicas of each run agreed" if has_agreed else text
 
 
-def format_percent(share: float) -> str:
-    return f"{part_of(100 * share, 100)}%"
+def format_percent(fraction: float) -> str:
+    return f"{part_of(100 * fraction, 100)}%"
 
 
 def _describe_remaining(row: Row, *, with_cut_off: bool = False) -> str:
@@ -224,7 +227,7 @@ def _describe_time(row: Row, shown: Figures) -> str:
     time = shown.time.say(value) + interval
     if equal_terms.omits_delay(shown.time.metric, row):
         time = f"at least {time}"
-    return f" {'in a mean of' if healthy(row) > 1 else shown.topic.took} {time}"
+    return f" {'in a mean of' if count_valid_runs(row) > 1 else shown.topic.took} {time}"
 
 
 def format_with_interval(mean: figures.Mean) -> tuple[str, str]:
@@ -233,7 +236,7 @@ def format_with_interval(mean: figures.Mean) -> tuple[str, str]:
     returns `about 4.5` and ""."""
     if mean.is_rough:
         return f"about {figures.number(mean.value)}", ""
-    if not (mean.scatters or mean.binomial_trials):
+    if not (mean.has_variance or mean.binomial_trials):
         return figures.number(mean.value), ""
     value, low, high = figures.numbers([mean.value, mean.low, mean.high])
     return value, f" (95% CI {low} to {high})" if low != high else ""

@@ -3,19 +3,14 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from testbed.evaluation.effects import (
-    comparability,
-    compared_measures,
-    contrasts,
-    row_results,
-)
+from testbed.evaluation.effects import comparability, compared_measures, contrasts, row_results
 from testbed.evaluation.effects.comparability import Mismatch
-from testbed.evaluation.effects.compared_measures import CHANCE, COVERAGE
+from testbed.evaluation.effects.compared_measures import COVERAGE, NOT_SIGNIFICANT
 from testbed.evaluation.effects.comparison_table import Table
 from testbed.evaluation.effects.contrasts import CellComparison, MeasureEffect
 from testbed.evaluation.rows import cell_row, cell_summary, figures
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import healthy
+from testbed.evaluation.rows.figures import count_valid_runs
 from testbed.spelling import join_or_count
 from testbed.summary.answer import (
     cell_sentences,
@@ -26,7 +21,7 @@ from testbed.summary.answer import (
 from testbed.summary.notes import GAPS, PARENTHESES, PARTIAL_COSTS, Note, make_detail
 
 _FEW_RUNS = 5
-"""With fewer runs, even a large difference is seldom clear."""
+"""With fewer runs, even a large difference is seldom significant."""
 
 
 def describe_limits(table: Table, stated: Sequence[Row]) -> list[Note]:
@@ -87,10 +82,14 @@ def list_caveats(
     yield from remark_lines.describe_faults(table.rows, table.shown, table.swept)
     yield from remark_lines.explain_bound_on_reach(table.rows)
     yield from _describe_cells_without_figures(table)
-    if len(stated) > 1 == max(map(healthy, stated)) and not figures.is_saturated(table.rows):
+    if len(stated) > 1 == max(map(count_valid_runs, stated)) and not figures.is_saturated(
+        table.rows
+    ):
         yield make_detail("each figure is from one run")
-    unclear = [each for each in effects if each.result == CHANCE and not each.shape]
-    if unclear and (warning := _warn_of_few_runs(unclear)):
+    not_significant = [
+        each for each in effects if each.result == NOT_SIGNIFICANT and not each.shape
+    ]
+    if not_significant and (warning := _warn_of_few_runs(not_significant)):
         yield make_detail(warning, PARENTHESES)
 
 
@@ -153,20 +152,22 @@ def _explain_missing_tests(lines: Sequence[CellComparison]) -> Iterator[str]:
     if mixed := [row for measure, own in rows if measure.mixes_counts(own) for row in own]:
         whole, partial = _name_total_and_partial_counts(mixed)
         ends = f"{whole} had stopped sending when counting ended, but {partial} had not"
-        yield f"{contrasts.UNFAIR}: {ends}"
+        yield f"{contrasts.NOT_COMPARABLE}: {ends}"
     found = {each for measure, own in rows for each in measure.find_mismatches(own)}
     if Mismatch.ROUND_LENGTHS in found:
-        yield f"{contrasts.UNFAIR}: the figures depend on round lengths, which differ"
+        yield f"{contrasts.NOT_COMPARABLE}: the figures depend on round lengths, which differ"
     found -= {Mismatch.WINDOWS, Mismatch.PARTIAL_COST, Mismatch.ROUND_LENGTHS}
     found -= {Mismatch.FAULTS, Mismatch.TIMER}  # these have remarks of their own
-    yield from (f"{contrasts.UNFAIR}: {each}" for each in Mismatch if each in found)
+    yield from (f"{contrasts.NOT_COMPARABLE}: {each}" for each in Mismatch if each in found)
 
 
 def _explain_missing_factors(lines: Sequence[CellComparison]) -> Iterator[Note]:
     """Yields a footnote for each column whose means are not comparable. Unequal faults concern all
     columns, and have a line of their own."""
     for line in lines:
-        for measure in (each.measure for each in line.effects if each.shape == contrasts.UNFAIR):
+        for measure in (
+            each.measure for each in line.effects if each.shape == contrasts.NOT_COMPARABLE
+        ):
             known = [cell.row for cell in line.cells if not measure.obstacle(cell.row)]
             metric = measure.figure.metric
             for mismatch in measure.find_mismatches(known):
@@ -195,14 +196,17 @@ def _name_total_and_partial_counts(rows: Sequence[Row]) -> tuple[str, str]:
     return "some cells", "others"
 
 
-def _warn_of_few_runs(unclear: Sequence[MeasureEffect]) -> str:
+def _warn_of_few_runs(not_significant: Sequence[MeasureEffect]) -> str:
     """Returns a warning if `unclear` effects rest on very few runs, or else ""."""
-    measure, rows = unclear[0].measure, [cell.row for effect in unclear for cell in effect.cells]
+    measure, rows = (
+        not_significant[0].measure,
+        [cell.row for effect in not_significant for cell in effect.cells],
+    )
     if figures.is_saturated(rows):  # more runs would only divide the same rounds
         samples = max(measure.figure.mean(row).runs for row in rows)
         caveat = "with so few runs, even a large difference may not be significant"
         return caveat if samples < _FEW_RUNS else ""
-    if (runs := max(map(healthy, rows))) < _FEW_RUNS:
+    if (runs := max(map(count_valid_runs, rows))) < _FEW_RUNS:
         return (
             f"with {runs} runs per cell, even a large difference may not be significant; increase "
             "repeats"

@@ -1,4 +1,4 @@
-"""The settings that the user changed, read from the manifest of a new or stored result.
+"""Finds the settings that the user changed, in the manifest of a new or stored result.
 
 These are the settings given with `--set` or as keyword arguments. A user's experiment file and a
 script have no such list, so their cells are compared with the defaults. The screen, the summary of

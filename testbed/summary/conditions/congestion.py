@@ -1,9 +1,7 @@
-"""The lines that name a link between routers that was offered more than its rate.
+"""Writes the lines that name a congested link between routers.
 
-A link is congested in a measurement, such as a run, if it was offered more than it could carry in
-that whole time. Shorter overloads, the hosts' links and rates that a fault changes are not
-examined, so no line says that there was no congestion. An overload that ends within one round is a
-burst that the queue absorbs, and gets no line.
+`evaluation.rows.overloads` does not find every kind of congestion, so no line says that there was
+none. An overload that ends within one round is a burst that the queue absorbs, and gets no line.
 """
 
 from collections.abc import Iterator, Sequence

@@ -1,4 +1,4 @@
-"""The line in which a result says what its faults did to which hosts, and when.
+"""Writes the line that says what the faults of a result did to which hosts, and when.
 
     faults:  the hosts of s1 are cut off from the rest, from the start for 10 rounds
 
@@ -27,7 +27,7 @@ from testbed.spelling import join_words
 _LABEL = "faults:  "
 _MAX_FAULTS = 8
 """A script may cause hundreds of faults, which would push the table off the screen."""
-_SHARES = ("at_infected", "each_round", "share", "loss_ratio", "leave_ratio")
+_FRACTIONS = ("at_infected", "each_round", "share", "loss_ratio", "leave_ratio")
 
 
 class _Variant(NamedTuple):
@@ -102,7 +102,7 @@ def _describe_fault(variants: Sequence[_Variant]) -> str:
     if not first.field_texts:  # tables without a manifest have only the kind
         return first.kind
     values = {
-        name: format_numbers([getattr(each.fault, name) for each in variants], name in _SHARES)
+        name: format_numbers([getattr(each.fault, name) for each in variants], name in _FRACTIONS)
         for name in DOMAINS
         if getattr(first, name) is not None
     }
@@ -219,7 +219,7 @@ def _is_single(selector: Selector | None) -> bool:
 
 
 def _describe_host_count(amounts: Sequence[float], *, of_live: bool = False) -> str:
-    """Returns "3 random hosts" for whole numbers, and "50% of the hosts" for shares."""
+    """Returns "3 random hosts" for whole numbers, and "50% of the hosts" for fractions."""
     if isinstance(amounts[0], float):
         hosts = "live hosts" if of_live else "hosts"
         return f"{format_numbers(amounts, as_percent=True)} of the {hosts}"

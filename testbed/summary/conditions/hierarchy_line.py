@@ -1,4 +1,4 @@
-"""The lines that name the core and the groups of a network."""
+"""Writes the lines that name the core and the groups of a network."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence

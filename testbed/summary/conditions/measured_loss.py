@@ -1,4 +1,5 @@
-"""The lines that compare the configured loss of an emulated result with the measured loss."""
+"""Writes the lines that compare the configured loss of an emulated result with the measured
+loss."""
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

@@ -1,4 +1,4 @@
-"""The line in which a result says what network it had. All figures come from the built network.
+"""Writes the line that describes the network of a result. All figures come from the built network.
 
 It says on which side of the core links lose packets, since this explains the core load: a packet
 that is lost after the core has already been counted.

@@ -12,7 +12,7 @@ from testbed.records.tables import RunTables
 
 def describe_saves(tables: RunTables) -> Iterator[str]:
     """Yields a line with the label that all saves of a script share, and a warning if saves in one
-    row differ clearly. Yields nothing for an experiment."""
+    row differ significantly. Yields nothing for an experiment."""
     if not (runs_before := tables.manifest.get("script", {}).get("runs_before")):
         return
     cells = cell_conditions.read_conditions(tables)

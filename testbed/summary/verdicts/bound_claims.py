@@ -1,6 +1,6 @@
-"""Sums up each bound on a number over its cells: its words, its verdicts, and its remedy.
+"""Summarizes each of the user's thresholds over its cells: its title, its verdicts and its remedy.
 
-`bounds/thresholds.py` judges each cell, and each summary row has the results as its `bounds`.
+`verdicts/bounds/thresholds.py` tests each cell, and each row has the results in its field `bounds`.
 """
 
 from collections import Counter

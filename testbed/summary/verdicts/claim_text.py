@@ -89,15 +89,16 @@ _COMPARATIVES = {"under": "below", "over": "above"}
 
 
 def describe_claim(verdict: Verdict) -> str:
-    """Returns the user's claim that a verdict judges, in words."""
+    """Returns the user's claim that a verdict is about, in words."""
     if verdict.details and "claim" in verdict.details[0]:
         return word_claim(verdict.details, verdict.conditions.get("sizes", ()))
     return verdict.statement
 
 
 def word_claim(scopes: Sequence[Mapping[str, Any]], sizes: Sequence[int] = ()) -> str:
-    """Returns one claim in words. `scopes` has, for each judged cell, the claim and how it was
-    measured (see `describe_scope`). `sizes` are the host counts over which a law was judged."""
+    """Returns one claim in words. `scopes` has, for each tested cell, the claim and how it was
+    measured (see `describe_scope`). `sizes` are the host counts over which a growth rate was
+    tested."""
     bound = Bound(**scopes[0]["claim"])
     terms = [*_list_terms(bound, scopes)]
     if bound.grows:
@@ -209,10 +210,10 @@ def _describe_numeric_bound(bound: Bound) -> str:
 
 
 def _describe_share_of_runs(bound: Bound) -> str:
-    share = bound.share if bound.keeps(1) else 1 - bound.share
+    fraction = bound.share if bound.keeps(1) else 1 - bound.share
     relations = ("over", "under") if bound.strict else ("at least", "at most")
     event = " ".join([_name_metric(bound), *_name_cells(bound.cells, "for")])
-    return f"{event} in {relations[bound.keeps(0)]} {_format_percent(share)} of the runs"
+    return f"{event} in {relations[bound.keeps(0)]} {_format_percent(fraction)} of the runs"
 
 
 def _describe_comparison(bound: Bound) -> str:
@@ -256,7 +257,7 @@ def _name_metric(bound: Bound) -> str:
 
 
 def _name_without_unit(bound: Bound) -> str:
-    """Returns the metric's name in words. It avoids a column head with a converted unit, such as
+    """Returns the metric's name in words. It avoids a column heading with a converted unit, such as
     "kB sent per host"."""
     is_scaled = figures.figure(bound.metric).factor != 1
     return bound.metric.replace("_", " ") if is_scaled else _name_metric(bound)
@@ -289,13 +290,13 @@ def _format_range(texts: Sequence[str]) -> str:
     return " to ".join(dict.fromkeys([texts[0], texts[-1]]))
 
 
-def _format_percent(share: float) -> str:
-    return f"{100 * share:.10g}%"
+def _format_percent(fraction: float) -> str:
+    return f"{100 * fraction:.10g}%"
 
 
 def describe_growth_test(verdict: Verdict) -> str:
-    """Returns a note on the sizes and the growth that a law which holds was tested against; "" for
-    other verdicts."""
+    """Returns a note on the sizes and the growth that a growth rate which holds was tested against;
+    "" for other verdicts."""
     sizes = [f"{each['nodes']:,}" for each in verdict.details if each.get("is_tested")]
     if not (sizes and verdict.verdict in wording.HELD):
         return ""

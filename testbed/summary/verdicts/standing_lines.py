@@ -1,4 +1,5 @@
-"""The standing of a claim in sentences: what was shown, what decided it, and what to do."""
+"""Describes the `Standing` of a built-in claim, which is its overall result: what was shown, what
+decided it, and what to do next."""
 
 import math
 from collections.abc import Iterable, Sequence
@@ -15,7 +16,7 @@ ONE_SIZE = "growth cannot be tested with one network size"
 
 
 def describe_standing(standing: Standing, *, brief: bool = False) -> str:
-    """Returns the line that states the verdict on a claim. For a claim that was judged only in
+    """Returns the line that states the verdict on a claim. For a claim that was tested only in
     part, it says what was shown, and why the rest was not; `brief` omits most such reasons."""
     if standing.holds or standing.failed:
         text = "; ".join(claim_standing.explain_standing(standing)) or format_title(standing)
@@ -75,7 +76,7 @@ def _format_size_ranges(rows: Sequence[Verdict]) -> str:
 
 def list_shown_texts(standing: Standing, rows: Iterable[Verdict]) -> list[str]:
     """Returns the distinct sentences in which these verdicts state what they showed. A part that
-    was judged under several conditions is named with them. If a test was inconclusive, its
+    was tested under several conditions is named with them. If a test was inconclusive, its
     sentence is left out, because it may state as a fact what the test could not show."""
     sentences = []
     for row in rows:
@@ -86,7 +87,7 @@ def list_shown_texts(standing: Standing, rows: Iterable[Verdict]) -> list[str]:
 
 
 def describe_partial_results(standing: Standing) -> list[str]:
-    """Returns sentences on the judged parts of a claim that was not judged as a whole."""
+    """Returns sentences on the tested parts of a claim that was not tested as a whole."""
     parts = standing.claim.parts if standing.claim else {}
     held = [row for row in standing.held if not row.from_model] or standing.held
     others = [row for row in standing.rows if not row.from_model and row not in held]
@@ -103,17 +104,17 @@ def describe_partial_results(standing: Standing) -> list[str]:
 
 def explain_missing_verdict(standing: Standing) -> list[str]:
     """Returns the reasons why the claim as a whole has no verdict."""
-    unjudged = [row for row in standing.rows if row.verdict == NOT_RUN]
-    outside = [row for row in unjudged if row.assumption and row.part in (ALL, *standing.missing)]
+    untested = [row for row in standing.rows if row.verdict == NOT_RUN]
+    outside = [row for row in untested if row.assumption and row.part in (ALL, *standing.missing)]
     outside = [row for row in outside if not claim_standing.lacks_sizes(standing.claim, row)]
     reasons = [row.skipped for row in outside[:1]]
     if standing.one_size:
         return [*reasons, ONE_SIZE]
     if not (reasons or standing.held):
-        return [row.skipped for row in unjudged[:1]]
+        return [row.skipped for row in untested[:1]]
     if reasons:
         return reasons
-    skipped = [row.skipped for row in unjudged if row.part in (ALL, *standing.missing)]
+    skipped = [row.skipped for row in untested if row.part in (ALL, *standing.missing)]
     return [": ".join(["the rest of the claim was not tested", *skipped[:1]])]
 
 
@@ -132,11 +133,16 @@ def list_detail_lines(standing: Standing) -> list[str]:
     """Returns the lines below a claim's main line: further findings, and the reasons."""
     if not (standing.holds or standing.failed):
         return describe_other_constants(standing)
-    said = claim_standing.explain_standing(standing)
-    rows = [row for row in standing.rows if not row.from_model and row.shown not in said]
+    stated = claim_standing.explain_standing(standing)
+    rows = [row for row in standing.rows if not row.from_model and row.shown not in stated]
     one_size = [ONE_SIZE] if standing.one_size else []
-    unsaid = [reason for reason in list_reasons(standing) if reason not in said]
-    return [*list_findings(standing, rows), *unsaid, *describe_other_constants(standing), *one_size]
+    unstated = [reason for reason in list_reasons(standing) if reason not in stated]
+    return [
+        *list_findings(standing, rows),
+        *unstated,
+        *describe_other_constants(standing),
+        *one_size,
+    ]
 
 
 def list_findings(standing: Standing, rows: Sequence[Verdict]) -> list[str]:

@@ -1,4 +1,4 @@
-"""Verdicts in words and numbers, for a table in the terminal and for a page."""
+"""Formats verdicts as words and numbers, for the terminal and for pages."""
 
 import math
 from collections import Counter
@@ -27,7 +27,7 @@ from testbed.verdicts.verdict import (
 )
 
 SOURCE = {"emulated": "hosts"}
-"""A simpler word for a kind of evidence."""
+"""The label of a kind of evidence, if it differs from the stored value."""
 
 OPEN = claim_standing.IS_OPEN
 
@@ -59,7 +59,7 @@ def name(row: Verdict, rows: Sequence[Verdict]) -> str:
 
 
 def name_part(row: Verdict, rows: Sequence[Verdict], *, title: str | None = None) -> str:
-    """Returns the name of the claim's part that a verdict judges, or `title` if given. If `rows`
+    """Returns the name of the claim's part that a verdict is about, or `title` if given. If `rows`
     has other verdicts on that part, it adds the evidence and conditions that tell this one
     apart."""
     alike = [other for other in rows if (other.claim, other.part) == (row.claim, row.part)]
@@ -154,7 +154,8 @@ def format_means_by_size(row: Verdict) -> dict[str, str]:
 
 
 def explain_verdict(row: Verdict, registered: Part | None, name: str) -> str:
-    """Returns sentences on what a verdict found. `name` tells its part from others."""
+    """Returns sentences on what a verdict found. `name` distinguishes its part of the claim from
+    the other parts."""
     if row.verdict not in HELD or registered is None:
         # `Part.says` is worded for a part that holds, and the reason may be another number.
         return " ".join(
@@ -223,17 +224,17 @@ def claim_status(rows: Sequence[Verdict]) -> str:
     return registry.standing(rows).word if rows else claim_standing.WAS_NOT_RUN
 
 
-def count_judged_parts(rows: Sequence[Verdict]) -> tuple[int, int]:
-    """Returns how many parts of one claim were judged, of how many. Checks do not count."""
+def count_tested_parts(rows: Sequence[Verdict]) -> tuple[int, int]:
+    """Returns how many parts of one claim were tested, of how many. Checks do not count."""
     parts = {row.part for row in rows if not row.check and row.verdict != NOT_RUN}
     return len(parts), max(len(parts), *(row.parts for row in rows))
 
 
-def describe_partly_judged(rows: Sequence[Verdict]) -> str:
-    """Returns the claims of which only some parts were judged: `C2 (2 of 3), C15 (2 of 10)`."""
+def describe_partly_tested(rows: Sequence[Verdict]) -> str:
+    """Returns the claims of which only some parts were tested: `C2 (2 of 3), C15 (2 of 10)`."""
     reasons = {}
     for claim in dict.fromkeys(row.claim for row in rows):
-        part, whole = count_judged_parts([row for row in rows if row.claim == claim])
+        part, whole = count_tested_parts([row for row in rows if row.claim == claim])
         if 0 < part < whole:
             reasons[claim] = f"{claim} ({part} of {whole})"
     return ", ".join(reasons.values())
@@ -245,9 +246,9 @@ def undecided_claims(rows: Sequence[Verdict]) -> list[str]:
     return [claim for claim, parts in claims.items() if claim_status(parts) == OPEN]
 
 
-def select_judgeable(rows: Sequence[Verdict]) -> list[Verdict]:
-    """Returns the verdicts that an experiment shows: its bounds, and the claims that its runs
-    judge."""
+def select_testable(rows: Sequence[Verdict]) -> list[Verdict]:
+    """Returns the verdicts that an experiment shows: those on the user's claims, and those on the
+    built-in claims that its runs can test."""
     hidden = {
         (each.id, each.own) for each in registry.standings(rows) if _is_too_sparse_to_show(each)
     }
@@ -324,12 +325,12 @@ def summarize_validation(rows: Sequence[Verdict]) -> str:
 
 
 def select_emulated(rows: Sequence[Verdict]) -> list[Verdict]:
-    """Returns the verdicts from runs on hosts."""
+    """Returns the verdicts from emulated runs."""
     return [row for row in rows if row.evidence == "emulated" and row.verdict != NOT_RUN]
 
 
 def count_bound_verdicts(bounds: Sequence[Verdict]) -> str:
-    """Says how many of the experiment's bounds hold: `2 of 3 bounds are kept, 1 is broken`."""
+    """Says how many of the user's thresholds hold: `2 of 3 bounds are kept, 1 is broken`."""
     words = {REFUTED: "broken", INCONCLUSIVE: "still open"}
     counts = {word: sum(row.verdict == each for row in bounds) for each, word in words.items()}
     kept = len(bounds) - sum(counts.values())

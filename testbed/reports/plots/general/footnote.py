@@ -35,7 +35,7 @@ class Footnote:
     def compose(self, note: str) -> str:
         """Returns the whole text, including the caller's `note`."""
         cell_rows = self._list_rows(self.plot.layout.y[0])
-        run_counts = [*map(figures.healthy, cell_rows)]
+        run_counts = [*map(figures.count_valid_runs, cell_rows)]
         has_bars = any(point.mean.low < point.mean.high for point in self.plot.points.values())
         sentences = [self._describe_sample(cell_rows, has_bars)]
         if len({figures.is_saturated([cell.row]) for cell in self.plot.cells if cell.metrics}) > 1:
@@ -93,7 +93,7 @@ class Footnote:
         if self.plot.cells[0].subnet:
             cells = [cell for cell in self.plot.select_cells_showing(metric) if metric in cell.row]
             return [self.plot.points[metric, cell].mean.runs for cell in cells]
-        return [*map(figures.healthy, self._list_rows(metric))]
+        return [*map(figures.count_valid_runs, self._list_rows(metric))]
 
     def _explain_mismatches(self) -> list[str]:
         """Returns a sentence for each reason why the points are not comparable, unless an axis

@@ -386,7 +386,7 @@ def _covers_all_runs(row: Row, metric: str) -> bool:
     finished runs."""
     return metric in row and (
         metrics.load(metric).OF == "batch"
-        or cell_row.get_entry(row, metric)["n"] == figures.healthy(row)
+        or cell_row.get_entry(row, metric)["n"] == figures.count_valid_runs(row)
     )
 
 

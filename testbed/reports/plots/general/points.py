@@ -48,7 +48,7 @@ class Point:
         is_per_run = metrics.load(self.metric).OF == "run"
         if self.cell.subnet:  # the footnote counts the runs of each point
             return False
-        return is_per_run and self.mean.runs < figures.healthy(self.cell.row)
+        return is_per_run and self.mean.runs < figures.count_valid_runs(self.cell.row)
 
     @property
     def is_share(self) -> bool:

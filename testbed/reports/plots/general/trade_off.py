@@ -146,13 +146,13 @@ class TradeOffPlot(drawing.Plot):
                     found[x, y] |= {cell for cell, flag in zip(rivals, flags, strict=True) if flag}
         return found
 
-    def _make_rival(self, cell: PlotCell, x: str, y: str) -> pareto.Rival:
+    def _make_rival(self, cell: PlotCell, x: str, y: str) -> pareto.Candidate:
         means = {name: figures.figure(name).mean(cell.row) for name in (x, y, *self.reach_metrics)}
         censored = {name: self.points[name, cell] for name in (x, y)}
         censored = {name: point for name, point in censored.items() if point.unfinished}
         for name, point in censored.items():
             means[name] = figures.Mean(point.value, point.value, point.value, point.mean.runs)
-        return pareto.Rival(cell.row, means, frozenset(censored))
+        return pareto.Candidate(cell.row, means, frozenset(censored))
 
     def placed_cells(self, panel: Panel) -> list[PlotCell]:
         """Returns the cells that have a place in a panel."""

@@ -123,7 +123,7 @@ def name_percentile(rank: float) -> str:
 def find_cheapest(rows: Sequence[Row]) -> Iterator[tuple[int, str]]:
     """Yields the index of the cheapest row that keeps all bounds, with the sentence on it. Only a
     script's result with several kinds of run can have more than one."""
-    for own in run_kinds.split_for_answer(rows).values():
+    for own in run_kinds.split_for_table(rows).values():
         grid = Grid(own)
         if choice := cheapest_cell.choose_cheapest_cell(grid, row_results.choose_figures(own)):
             conditions = grid.conditions(choice.candidates, with_size=True)

@@ -290,7 +290,7 @@ def test_a_claim_that_is_open_under_one_condition_says_where_it_holds() -> None:
         row("C1", "form", conditions={"loss_ratio": 0.0}, shown="the time grows like log N"),
         row("C1", "form", conditions={"loss_ratio": 0.5}, verdict=INCONCLUSIVE, reasons=["wide"]),
     ]
-    held, still_open = standing_lines.list_detail_lines(standing(wording.select_judgeable(rows)))
+    held, still_open = standing_lines.list_detail_lines(standing(wording.select_testable(rows)))
     assert held == "it holds: the time grows like log N (loss = 0.0)"
     assert still_open == "wide (loss = 0.5)"
 

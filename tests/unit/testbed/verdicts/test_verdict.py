@@ -178,9 +178,9 @@ def test_the_details_count_the_parts_that_were_judged() -> None:
     found = [finding(), finding(part="constant"), finding(part="growth", skipped="too long")]
     rows = decide(found, {"C1": 4})
     assert wording.summarize_claims(rows) == "C1 holds."
-    assert wording.describe_partly_judged(rows) == "C1 (2 of 4)"
+    assert wording.describe_partly_tested(rows) == "C1 (2 of 4)"
     whole = decide(found[:2], {"C1": 2})
-    assert wording.summarize_claims(whole) == "C1 holds." and not wording.describe_partly_judged(
+    assert wording.summarize_claims(whole) == "C1 holds." and not wording.describe_partly_tested(
         whole
     )
 

@@ -41,7 +41,7 @@ def test_all_outputs_agree_with_the_table(tmp_path: Path, experiment: str, metri
     assert not differences._assess_comparability(metric, result.summary)["comparable"]
     assert "not comparable" in next(tmp_path.rglob("table.csv")).read_text()
     figure = figures.figure(metric)
-    rivals = [pareto.Rival(row, {metric: figure.mean(row)}) for row in result.summary]
+    rivals = [pareto.Candidate(row, {metric: figure.mean(row)}) for row in result.summary]
     assert pareto.find_unbeaten(rivals) == [True, True]
     assert any("comparable" in text.get_text() for text in result.plot().findobj(Text))
 
@@ -67,7 +67,7 @@ def test_a_load_that_a_timer_biases_beats_no_rival(has_timer) -> None:
     found = cheapest_cell.find_cheapest(rows, figures.of([*rows.values()]))
     assert (found is not None and found.name == "push") != has_timer
     means = [{"traffic": figures.figure("traffic").mean(each)} for each in rows.values()]
-    assert pareto.find_unbeaten([*map(pareto.Rival, rows.values(), means)]) == [True, has_timer]
+    assert pareto.find_unbeaten([*map(pareto.Candidate, rows.values(), means)]) == [True, has_timer]
 
 
 @pytest.mark.parametrize(

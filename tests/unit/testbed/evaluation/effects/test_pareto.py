@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from testbed.evaluation.effects.pareto import Rival, find_unbeaten, get_cost_sign
+from testbed.evaluation.effects.pareto import Candidate, find_unbeaten, get_cost_sign
 from testbed.evaluation.rows.figures import Mean
 
 TIME, COST = "rounds_to_all", "traffic"
@@ -14,7 +14,7 @@ ROW = {"nodes": 8, "runs": 20, "voided": 0}
 def rival(time, cost, *, width=0.1, bounds=(), until="", **further):
     values = {TIME: time, COST: cost, **further}
     means = {name: Mean(value, value - width, value + width, 20) for name, value in values.items()}
-    return Rival(ROW | {COST: {}, "cost_until": until}, means, frozenset(bounds))
+    return Candidate(ROW | {COST: {}, "cost_until": until}, means, frozenset(bounds))
 
 
 CASES = {
