@@ -8,7 +8,7 @@ import math
 import shlex
 import warnings
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import fields
+from dataclasses import fields, replace
 from itertools import chain
 
 from agents.options import suggest_names
@@ -28,6 +28,7 @@ from testbed.experiment.expect.bound import (
     Bound,
     count_needed_runs,
     format_expect_argument,
+    get_limit_in_rounds,
     has_numeric_limit,
 )
 from testbed.experiment.expect.metric_traits import PERCENTILES
@@ -114,6 +115,8 @@ def _check_tested_cells(
 
 def _name_bound(bound: Bound) -> str:
     """Returns a claim in words. A percentile gets its unit, which its name does not tell."""
+    if rounds := get_limit_in_rounds(bound):
+        return f"{replace(bound, formula=rounds)} rounds"
     return f"{bound} s" if bound.metric in PERCENTILES and has_numeric_limit(bound) else str(bound)
 
 

@@ -8,7 +8,6 @@ need not know each other.
 import re
 from collections.abc import Mapping
 from decimal import Decimal
-from functools import partial
 from itertools import product
 from pathlib import PurePath
 from typing import Any
@@ -80,7 +79,12 @@ def apply_formula(bound: Bound, cell: Conditions) -> Bound:
     """Returns the bound with the limit that its formula gives for a cell. Raises `FormulaError`."""
     if not bound.formula:
         return bound
-    return set_limit(bound, formulas.evaluate(bound.formula, partial(get_setting, cell)))
+
+    def get_value(name: str) -> Any:
+        # If "auto" chose another length, `cell_obstacles` leaves the claim open.
+        return cell.run.planned_round_s if name == "round_s" else get_setting(cell, name)
+
+    return set_limit(bound, formulas.evaluate(bound.formula, get_value))
 
 
 def is_baseline(bound: Bound, cell: Conditions) -> bool:

@@ -222,6 +222,24 @@ def count_fault_effects(tables: RunTables) -> pd.DataFrame:
 
 
 @cached_frame
+def count_largest_side(tables: RunTables) -> pd.Series[float]:
+    """Returns the number of live hosts on the largest side of each run's partitions, at its end.
+    That is the most correct hosts that any source could have had."""
+    largest = get_run_column(tables, "survivors").astype(float)
+    may_be_larger = count_fault_effects(tables)["cut_off"] > largest
+    for played in _replay_runs(tables) if may_be_larger.any() else ():
+        if not may_be_larger[played.run]:
+            continue
+        network = played.replay_network_steps()
+        remaining = {*range(played.cell.nodes)} - played.replay_agent_steps().failed
+        while len(remaining) > largest[played.run]:
+            side = remaining & network.correct(min(remaining))
+            largest[played.run] = max(largest[played.run], len(side))
+            remaining -= side
+    return largest
+
+
+@cached_frame
 def count_started_hosts(tables: RunTables) -> pd.Series[float]:
     """Returns the number of hosts that ran at some time in each run. A cost per host is a mean over
     these."""

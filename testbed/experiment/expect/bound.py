@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any
 
-from testbed.experiment.expect.formulas import is_formula
+from testbed.experiment.expect.formulas import divide_by_setting, is_formula
 from testbed.experiment.expect.metric_traits import PERCENTILES
 
 SHARE = 0.95
@@ -108,6 +108,13 @@ def has_numeric_limit(bound: Bound) -> bool:
     """Returns whether the bound is a number or a formula, and not a growth law or a factor of a
     baseline."""
     return not (bound.grows or bound.baseline)
+
+
+def get_limit_in_rounds(bound: Bound) -> str:
+    """Returns "10" for `p99 <= 10 rounds`, whose formula is `10 * round_s`; "" for other bounds."""
+    if bound.metric in PERCENTILES and bound.formula:
+        return divide_by_setting(bound.formula, "round_s")
+    return ""
 
 
 def count_needed_runs(bound: Bound) -> int:

@@ -28,6 +28,7 @@ from testbed.experiment.expect import (
     unit_conversion,
 )
 from testbed.experiment.expect.bound import QUOTED_VALUE, WITH_HOSTS, Bound
+from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.experiment.expect.metric_words import split_words
 
 _NUMBER = r"(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][-+]?\d{1,3})?"
@@ -247,6 +248,8 @@ def _read_formula(claim: _Claim, key: str) -> dict[str, Any]:
             f'{error}; for a growth rate, write "{claim.name} = {law}"' if law else f"{error}"
         )
     fields = _read_amount(claim, key, f"1{rest}")
+    if isinstance(fields[key], str):  # the unit is a round
+        return fields | {key: f"({formula}) * round_s"}
     return fields | {key: formula if fields[key] == 1 else f"{fields[key]!r} * ({formula})"}
 
 
@@ -277,6 +280,8 @@ def _read_amount(claim: _Claim, key: str, text: str) -> dict[str, Any]:
             example = f"{claim.name} >= 99%"
             claim.refuse(f'no number of runs can confirm 100%; write "{example}"')
         return fields | {key: _read_number(text)}
+    if claim.metric in PERCENTILES and unit in ("round", "rounds"):
+        return fields | {key: f"{float(number):.12g} * round_s"}
     if (value := unit_conversion.convert(number, unit, own_unit)) is None:
         claim.refuse(_explain_wrong_unit(claim, number, unit, own_unit))
     return fields | {key: value}

@@ -48,6 +48,14 @@ def normalize(text: str) -> str:
     return ast.unparse(_parse(text)).replace(" ** ", "^")
 
 
+def divide_by_setting(text: str, name: str) -> str:
+    """Returns `2 * N` for `2 * N * name`; "" unless the formula is such a product."""
+    match _parse(text):
+        case ast.BinOp(left, ast.Mult(), ast.Name(last)) if last == name:
+            return normalize(ast.unparse(left))
+    return ""
+
+
 def list_names(text: str) -> list[str]:
     """Returns the settings that a formula uses. The number of hosts is `nodes`."""
     return _collect_names(_parse(text))

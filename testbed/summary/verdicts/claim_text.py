@@ -18,7 +18,7 @@ from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import cell_choice
 from testbed.evaluation.effects.axes import group_by
 from testbed.evaluation.rows import figures
-from testbed.experiment.expect.bound import Bound, list_limits
+from testbed.experiment.expect.bound import Bound, get_limit_in_rounds, list_limits
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.spelling import join_or_count, join_words
 from testbed.summary.verdicts import wording
@@ -125,6 +125,8 @@ def format_threshold(scopes: Sequence[Mapping[str, Any]]) -> str:
     if not (is_share or quantity or bound.metric in _NAMES_IN_SECONDS):
         subject = _name_without_unit(bound)
         unit = "" if _includes_unit(subject, bound.metric) else _name_unit(bound.metric)
+    if rounds := get_limit_in_rounds(bound):
+        bound, unit = replace(bound, formula=rounds), _name_rounds(rounds)
     limits = []
     for word, limit in list_limits(bound):
         number = _format_percent(limit) if is_share else f"{limit:,.12g}"
@@ -186,8 +188,15 @@ def _list_distinct(scopes: Sequence[Mapping[str, Any]], key: str) -> list[str]:
     return [*dict.fromkeys(scope[key] for scope in scopes if scope.get(key))]
 
 
+def _name_rounds(amount: str) -> str:
+    return "round" if amount == "1" else "rounds"
+
+
 def _describe_numeric_bound(bound: Bound) -> str:
     limits = list_limits(bound)
+    if rounds := get_limit_in_rounds(bound):
+        text = f"{bound.metric} {limits[0][0]} {rounds} {_name_rounds(rounds)}"
+        return " ".join([text, *_name_cells(bound.cells, "for")])
     quantity = _find_quantity(bound)
     is_share = traits(bound.metric).is_share
     numbers = []

@@ -1,7 +1,10 @@
 """Tests a limit on a percentile of all deliveries, such as `p99 <= 1 s`.
 
-That claim says that at most 1% of the deliveries take longer. So it is a limit on the mean of each
-run's fraction of later deliveries, which `means` tests.
+That claim says that at most 1% of the deliveries take longer. Runs may differ in their number of
+deliveries, so each gets the score `allowed + (late - allowed * due) / capacity`, where `capacity`
+is the most deliveries that a run can have. The mean score is at most `allowed` exactly if the
+pooled fraction of late deliveries is, and `means` tests that. A run with `capacity` deliveries
+scores its own fraction.
 """
 
 import math
@@ -11,7 +14,8 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis import omitted_delay
-from testbed.analysis.queries import arrival_times, polling
+from testbed.analysis.queries import arrival_times, played_faults, polling
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.stats.percentiles import compute_percentile
 from testbed.experiment.expect.bound import Bound, list_limits
@@ -44,12 +48,14 @@ def evaluate_percentile(
     omitted_s = omitted_delay.find_omitted_delays(tables, bound.metric, runs)
     latest_s = latencies["seconds"] + omitted_s
     if_early, if_late = _flag_violations(bound, earliest_s), _flag_violations(bound, latest_s)
-    # For each run, the highest and the lowest possible fraction of violations.
-    most = (if_early | if_late).astype(float).groupby(runs).mean()
-    least = (if_early & if_late).astype(float).groupby(runs).mean()
+    surely, possibly = if_early & if_late, if_early | if_late
+    due = runs.groupby(runs).size()
+    capacity = _count_capacity(cell.cells[0], due.index, tables)
+    least = _score_runs(surely.groupby(runs).sum(), due, allowed, capacity)
+    most = _score_runs(possibly.groupby(runs).sum(), due, allowed, capacity)
     value = compute_percentile(latencies["seconds"].to_numpy(), fraction)
     lowest = compute_percentile(latencies["at_least_s"].to_numpy(), fraction)
-    amount = " to ".join(dict.fromkeys(f"{100 * each.mean():.3g}%" for each in (least, most)))
+    amount = " to ".join(dict.fromkeys(f"{100 * each.mean():.3g}%" for each in (surely, possibly)))
     violations = f"{amount} of the deliveries were {'earlier' if bound.most is None else 'later'}"
     measured = Estimate(value if value == lowest else math.nan, math.nan)
     finding = replace(finding, measured=measured, blocks=(), refutation=violations)
@@ -58,7 +64,7 @@ def evaluate_percentile(
         finding, fraction_bound, cell, tables, most, most - least, Interval(0.0, 1.0)
     )
     tested = replace(tested, details=(), notes=(*tested.notes, violations))
-    is_unknown = least.mean() < most.mean() and least.mean() <= allowed <= most.mean()
+    is_unknown = surely.mean() < possibly.mean() and surely.mean() <= allowed <= possibly.mean()
     if tested.p_refute <= ALPHA or not is_unknown:
         return tested, change
     unknown = latencies[if_early != if_late]
@@ -67,6 +73,37 @@ def evaluate_percentile(
     else:
         flaw = _explain_unknown(bound, cell, unknown)
     return replace(tested, blocks=(flaw.reason,), doubts=(), needed_runs=0), flaw.remedy
+
+
+def _score_runs(
+    violations: pd.Series[int], due: pd.Series[int], allowed: float, capacity: float
+) -> pd.Series[float]:
+    return (violations + allowed * (capacity - due)) / capacity
+
+
+def _count_capacity(cell: Conditions, runs: pd.Index[int], tables: RunTables) -> float:
+    """Returns the most deliveries that a run of the cell can have, including runs that are unlike
+    the recorded `runs`. It leaves out the hosts that every run lacks."""
+    multicasts = arrival_times.count_multicasts(tables)[runs]
+    possible = multicasts * played_faults.count_largest_side(tables)[runs]
+    if possible.nunique() == 1 and not _may_spare_a_run(cell):
+        return float(possible.max())
+    hosts = cell.nodes
+    if cell.dead_ratio and not any(fault.kind == "restart" for fault in cell.faults):
+        hosts -= math.floor(cell.dead_ratio * cell.nodes)
+    planned = cell.run.senders(hosts) * cell.run.messages if cell.run.kind == "stream" else 1
+    return float(max(planned * hosts, possible.max()))
+
+
+def _may_spare_a_run(cell: Conditions) -> bool:
+    """Returns whether a fault may take deliveries from most runs, but not from a rare one."""
+    for fault in cell.faults:
+        may_stop_source = fault.policy == "any" and not fault.record.of_network
+        if cell.run.kind == "stream" and may_stop_source and not fault.follows_source:
+            return True
+        if fault.by_chance or fault.at_infected is not None:
+            return True
+    return False
 
 
 def _flag_violations(bound: Bound, seconds: pd.Series[float]) -> pd.Series[bool]:

@@ -4,11 +4,16 @@ import numpy as np
 import pytest
 
 import testbed
+from testbed.analysis.queries import arrival_times, cell_conditions
 from testbed.analysis.stats import betting
+from testbed.analysis.stats.estimates import Interval
 from testbed.errors import Notice
 from testbed.experiment.expect import claim_parser
+from testbed.experiment.expect.bound import Bound
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.summary.verdicts.bound_claims import name_verdict
+from testbed.summary.verdicts.claim_text import format_threshold, word_claim
+from testbed.verdicts.bounds import means, percentile_limits
 from testbed.verdicts.verdict import BOUND
 
 pytestmark = pytest.mark.long
@@ -85,3 +90,75 @@ def test_a_missing_delivery_is_late_only_if_the_run_waited_long_enough(tmp_path)
 def test_a_percentile_has_no_statistic_over_runs(claim):
     with pytest.raises(testbed.UsageError, match="only a limit or a comparison"):
         claim_parser.parse(claim)
+
+
+@pytest.mark.parametrize(
+    ("limit", "seconds"), [("10 rounds", 2.5), ("1 round", 0.25), ("1 + log2(N) rounds", 1.0)]
+)
+def test_a_limit_in_rounds_uses_the_round_length(tmp_path, limit, seconds):
+    result = simulate(tmp_path, round_s=0.25, expect=[f"p50 <= {limit}", f"p50 <= {seconds} s"])
+    in_rounds, in_seconds = result.summary[0]["bounds"]
+    assert in_rounds["limit"] == seconds
+    assert in_rounds["verdict"] == in_seconds["verdict"]
+    assert format_threshold([in_rounds]).startswith(f"p50 <= {limit}, over all deliveries")
+    assert word_claim([in_rounds]).startswith(f"p50 at most {limit}, over all deliveries")
+
+
+def simulate_faults(folder, faults: str, **settings):
+    path = folder / "faults.toml"
+    path.write_text(f'faults = [{faults}]\n[grid]\nprotocol = "push"\n')
+    return testbed.simulate(str(path), seed=1, plots=False, results=folder, **settings)
+
+
+SPLIT = '{ kind = "partition", sets = ["s1"], at_s = 0 }'
+
+
+def test_runs_with_few_deliveries_weigh_as_little_as_in_the_table(tmp_path):
+    # On the small side, most messages go to hosts that are cut off, so these runs are slow.
+    result = simulate_faults(tmp_path, SPLIT, hosts_per_subnet=[12, 4], repeats=40)
+    latencies = arrival_times.tabulate_latencies(result.tables)
+    is_late = latencies["seconds"] > 2.3
+    assert is_late.groupby(latencies["run"]).mean().mean() > 1.2 * is_late.mean()
+    for claim, expected in ("p95 <= 2.3 s", is_late.mean()), ("p95 >= 2.3 s", 1 - is_late.mean()):
+        (verdict,) = (each for each in result.expect(claim).verdicts if each.claim == BOUND)
+        assert verdict.notes[-1].startswith(f"{100 * expected:.3g}% of the deliveries")
+
+
+@pytest.mark.parametrize(
+    ("faults", "settings", "capacity"),
+    [
+        ("", {"dead_ratio": 0.25}, 12),
+        ('{ kind = "partition", sets = [0.25, 0.25, 0.25], at_s = 0 }', {}, 4),
+        # The only run starts on the small side.
+        ('{ kind = "partition", sets = ["source"], at_s = 0 }', {"concurrent": 1}, 15),
+        ('{ kind = "kill", nodes = 4, between_rounds = [0, 1] }', {"dead_ratio": 0.5}, 8),
+        ("", {"kind": "stream", "messages": 3, "sources": "2", "dead_ratio": 0.25}, 72),
+    ],
+)
+def test_capacity_omits_only_the_hosts_that_every_run_lacks(tmp_path, faults, settings, capacity):
+    tables = simulate_faults(tmp_path, faults, nodes=16, repeats=1, **settings).tables
+    (cell,) = cell_conditions.read_conditions(tables).values()
+    assert percentile_limits._count_capacity(cell, tables.runs["run"], tables) == capacity
+
+
+@pytest.mark.parametrize(
+    ("allowed", "kinds_of_run"),
+    [  # each kind has its probability, its deliveries, and how many of them violate the limit
+        (0.05, [(0.95, 20, 0), (0.05, 20, 20)]),
+        (0.05, [(0.8, 4, 0), (0.2, 84, 5)]),
+        (0.05, [(0.2, 4, 4), (0.8, 19, 0)]),
+        (0.5, [(0.9, 2, 0), (0.1, 18, 18)]),
+        (0.95, [(0.2, 4, 0), (0.8, 19, 19)]),
+    ],
+)
+def test_at_the_boundary_at_most_5_percent_of_the_verdicts_are_wrong(allowed, kinds_of_run):
+    chance, due, late = np.array(kinds_of_run).T
+    assert chance @ late / (chance @ due) == pytest.approx(allowed)
+    scores = percentile_limits._score_runs(late, due, allowed, due.max())
+    bound, p_values = Bound("p95", most=allowed), []
+    for sample in np.random.default_rng(1).choice(scores, (500, 200), p=chance):
+        p_values.append(
+            [each.p for each in means._test_limits(bound, sample, sample, Interval(0, 1))]
+        )
+    holds, refuted = (np.array(p_values) <= 0.05).mean(axis=0)
+    assert max(holds, refuted) <= 0.07  # two standard errors above 5%
