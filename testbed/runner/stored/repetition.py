@@ -130,7 +130,7 @@ def describe_copies(manifest: Mapping[str, Any]) -> Iterator[Note]:
         if len(fnmatch.filter(manifest["sources"], name.replace("**/", ""))) < listing["files"]:
             needed.append(f"the rest of {name} (listed, but not opened)")
     if needed:
-        yield f"Not copied, but needed to reproduce this result: {_join_names(needed)}."
+        yield Note(f"Not copied, but needed to reproduce this result: {_join_names(needed)}.")
     if stale := manifest.get("stale_data"):
         yield Note(
             "Edited after your module read it, so a rerun may give different results: "

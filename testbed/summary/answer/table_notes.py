@@ -47,7 +47,7 @@ def list_footnotes(
         yield Note(cause, about=(GAPS, COVERAGE))
     if table.failed:
         for note in cell_sentences.list_causes_of_misses(table):
-            yield Note(note if note.about else replace(note, about=(GAPS, COVERAGE)))
+            yield note if note.about else replace(note, about=(GAPS, COVERAGE))
     yield from remark_lines.describe_limits(rows, stated, explained, shown, table.swept)
     yield from _explain_missing_factors(lines)
 
