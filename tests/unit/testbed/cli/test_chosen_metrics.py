@@ -75,7 +75,7 @@ def test_the_table_the_overview_and_the_file_have_the_chosen_metrics(command) ->
 
 @pytest.mark.parametrize("verb", ["run", "simulate", "sweep --over fan_out=1,2"])
 def test_an_unknown_metric_is_refused_before_anything_runs(verb: str, command) -> None:
-    assert "did you mean most_sends" in command(f"{verb} latency --metric most_send", 2)
+    assert "did you mean most_sends" in command(f"{verb} latency --metric most_sneds", 2)
     Path("mine.toml").write_text('[experiment]\nmetrics = ["trafic"]\n')
     assert "metrics: unknown metric 'trafic'; did you mean traffic" in command(
         f"{verb} ./mine.toml", 2
