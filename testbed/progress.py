@@ -55,7 +55,7 @@ class Progress:
         and pass the count to `crossed`."""
         return False
 
-    def crossed(self, packets: int) -> None:
+    def report_core_packets(self, packets: int) -> None:
         """Reports how many packets the core router has forwarded since it was started."""
 
 

@@ -52,7 +52,7 @@ def make_view(x: Any, y: Any, hue: Any, col: Any, labels: Any, where: Any, **tex
         col or "",
         labels=_convert_labels({} if labels is None else labels),
         where=_convert_where(where or {}),
-        _joins_costs=True,
+        _shares_cost_panel=True,
         **texts,
     )
 

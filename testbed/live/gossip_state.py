@@ -81,7 +81,7 @@ class GossipState:
             )
         self.protocol = plugin.name
         self.spreads: list[Spread] = []
-        self.idle_run: Run | None = None
+        self.detector_run: Run | None = None
         """The run of a failure detector before the first multicast."""
         self.saved_labels: dict[tuple[int, int], str | float | None] = {}
         """The label of each saved run, by the run's seed and start time."""
@@ -98,7 +98,7 @@ class GossipState:
         self.measurer = Measurer(controller)
         atexit.register(self.stop)
         if controller.monitor.detects_failures:
-            (self.idle_run,) = controller.start_runs([0], messages=0)
+            (self.detector_run,) = controller.start_runs([0], messages=0)
         self._network.monitor = controller.monitor
 
     def stop(self) -> None:
@@ -111,7 +111,7 @@ class GossipState:
     def list_runs(self) -> list[Run]:
         """Returns the runs so far, in the order of their start."""
         runs = [rumor.run for rumor in self.list_rumors()]
-        return [self.idle_run, *runs] if self.idle_run else runs
+        return [self.detector_run, *runs] if self.detector_run else runs
 
     def multicast(self, sources: Sequence[int]) -> list[Spread]:
         """Starts a rumor at each source node, all at the same time, and adds them to `spreads`.
@@ -142,7 +142,7 @@ class GossipState:
         finished = [
             run
             for run in monitor.running
-            if run.end or run is self.idle_run or run not in gossiping
+            if run.end or run is self.detector_run or run not in gossiping
         ]
         self.controller.end_runs(finished)
 

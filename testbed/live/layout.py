@@ -31,7 +31,7 @@ class Layout(NamedTuple):
     """Mininet's hosts, by node number."""
     addresses: list[str]
     """The hosts' IPv4 addresses, by node number."""
-    sides: dict[str, dict[str, str]] | None = None
+    interface_targets: dict[str, dict[str, str]] | None = None
     """The subnet or link that each interface leads to, by router and interface name. None if the
     network was built from `graph`."""
     agent_graph: Graph | None = None

@@ -92,6 +92,7 @@ class Run:
     """The recording of one multicast, or of a failure detector before the first multicast."""
 
     order: Order
+    """The command that started the run on the agents."""
     network: Description
     start_ns: int
     arrivals_ns: dict[int, int]
@@ -210,8 +211,8 @@ class Monitor:
             raise TestbedError("this gossip has stopped; start it again")
 
     def start(self, orders: Sequence[Order], network: Description) -> list[Run]:
-        """Starts a run for each order, and returns the runs once their sources have the
-        multicasts."""
+        """Starts a run for each start command in `orders`, and returns the runs once their sources
+        have the multicasts."""
         session = self.session
         with self.lock:
             before = self.sample()

@@ -19,7 +19,7 @@ class Segments:
         graph = layout.graph
         self._neighbours: dict[tuple[str, str], str] = {}
         """A node in each subnet or link that a router is attached to, by the names of both."""
-        if layout.sides is None:
+        if layout.interface_targets is None:  # the network was built from the graph
             for name in routers:
                 for other, link in graph.adjacent(name).items():
                     self._neighbours[name, link.side(name)] = other
@@ -31,7 +31,9 @@ class Segments:
         else:
             for name in routers:
                 for intf in filter(lambda each: each.link, net[name].intfList()):
-                    self._neighbours[name, layout.sides[name][intf.name]] = get_peer_node(intf).name
+                    self._neighbours[name, layout.interface_targets[name][intf.name]] = (
+                        get_peer_node(intf).name
+                    )
             links = [(link.intf1.node.name, link.intf2.node.name) for link in net.links]
         self._lans = _name_lans(links, routers, {host.name for host in layout.hosts})
 

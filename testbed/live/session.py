@@ -50,7 +50,7 @@ class LiveSession(Session):
         self._addresses = layout.addresses
         self.arrivals_ns: defaultdict[int, dict[int, int]] = defaultdict(dict)
         """When the multicast was delivered, by run and node."""
-        names = [*(graph.numbers if layout.sides is None else layout.sides)]
+        names = [*(graph.numbers if layout.interface_targets is None else layout.interface_targets)]
         self.routers = [name for name in names if net[name] not in net.switches]
         self._bridges = [name for name in names if isinstance(net[name], Bridge)]
         self.nodes_with_counters = {*self.routers, *self._bridges}
@@ -61,7 +61,7 @@ class LiveSession(Session):
             stack.callback(os.close, descriptor := netns_of(node))
             return descriptor
 
-        graph, sides = self.layout.graph, self.layout.sides
+        graph, sides = self.layout.graph, self.layout.interface_targets
         self._namespaces = [open_netns(host) for host in self.layout.hosts]
         if self.program is None:
             self._check_ports()
@@ -106,7 +106,7 @@ class LiveSession(Session):
 
     @cached_property
     def rules(self) -> Any:
-        if self.layout.sides is None:
+        if self.layout.interface_targets is None:
             return super().rules
         rules = PartitionRules(self._host_names, self._namespaces, self._addresses)
         return self._exit_stack.enter_context(closing(rules))

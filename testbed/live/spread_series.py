@@ -43,9 +43,9 @@ class SpreadSeries:
 def list_series(gossip: GossipState) -> list[SpreadSeries]:
     """Returns a series for each multicast, and for a failure detector's time before them."""
     series = []
-    idle_run = gossip.idle_run
-    if idle_run and (len(idle_run.samples) > 2 or not gossip.spreads):
-        series.append(_make_series(gossip, idle_run, None))
+    detector_run = gossip.detector_run
+    if detector_run and (len(detector_run.samples) > 2 or not gossip.spreads):
+        series.append(_make_series(gossip, detector_run, None))
     for spread in gossip.spreads:
         series.append(_make_series(gossip, get_rumor(spread).run, spread))
     return series

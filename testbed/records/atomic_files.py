@@ -58,10 +58,10 @@ class ResultsError(TestbedError):
     def __str__(self) -> str:
         return "".join(self.args)
 
-    def keeping(self, what: str) -> ResultsError:
-        """Returns a copy of this error that ends with `what`, a note on which results are kept,
-        instead of suggesting another folder."""
-        return ResultsError(f"{self.args[0]}; {what}")
+    def with_hint(self, hint: str) -> ResultsError:
+        """Returns a copy of this error that ends with `hint`, such as a remedy or a note on which
+        results are kept, instead of suggesting another folder."""
+        return ResultsError(f"{self.args[0]}; {hint}")
 
 
 def describe_shortage(error: Exception) -> str:

@@ -169,7 +169,7 @@ def write_run(directory: RunDirectory, write: Callable[[RunDirectory], object]) 
         for spare_folder in atomic_files.make_spare_folders():
             if (path := _try_writing_to(directory, spare_folder, write)) is not None:
                 hint = f"the complete run is in {path}; move it to {experiment_folder}"
-                raise KeptElsewhere(*error.keeping(hint).args) from error
+                raise KeptElsewhere(*error.with_hint(hint).args) from error
             shutil.rmtree(spare_folder, ignore_errors=True)
         raise
 

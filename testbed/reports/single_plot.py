@@ -64,4 +64,4 @@ def save_plot(figure: Figure, file: Path, size: str) -> None:
             atomic_files.make_folder(file.parent)
         atomic_files.write_atomically_by(file, partial(Path.write_bytes, data=content))
     except atomic_files.ResultsError as error:
-        raise error.keeping(f"choose another file with {spell_option('output')}") from error
+        raise error.with_hint(f"choose another file with {spell_option('output')}") from error

@@ -46,7 +46,7 @@ def conclude(
     try:
         return _judge_and_draw(run_dir, engine, draw_plots, on_summary)
     except ResultsError as error:
-        raise error.keeping(hint) from error
+        raise error.with_hint(hint) from error
     except (KeyboardInterrupt, MemoryError) as error:
         error.add_note(hint)
         raise

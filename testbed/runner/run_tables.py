@@ -38,7 +38,8 @@ class RunTableBuffer:
         self.checkpoints = Checkpoints() if checkpoints is None else checkpoints
         """The checkpoints, which hold the runs that have left this buffer."""
         self.replicates: list[Replicate] = []
-        """The record of each run since the last checkpoint."""
+        """The record of each run since the last checkpoint: its result, and the command that
+        started it (`order`)."""
         self.timelines: list[dict[str, Any]] = []
         """For each batch of runs, the faults that were planned and the times at which they were
         injected."""

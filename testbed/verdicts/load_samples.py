@@ -40,7 +40,7 @@ class Omission(NamedTuple):
     settings: tuple[tuple[str, int], ...] = ()
     """The settings with which to measure it again."""
     needs_spread: bool = False
-    """Whether only the packets a multicast include it; see `suggest_metric`."""
+    """Whether only a count of packets per multicast includes it; see `suggest_metric`."""
 
 
 _WARM_UP = (("warmup_rounds", LONG_RUN_ROUNDS),)

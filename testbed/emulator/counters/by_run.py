@@ -75,7 +75,7 @@ class RunCounters:
                 self._switches[router] = stack.enter_context(closing(SetSwitch(netns, router)))
             self._sockets = stack.pop_all()
 
-    def fitting_runs(self, types: int) -> int:
+    def compute_max_runs(self, types: int) -> int:
         """Returns how many runs, each with `types` message types, can be counted at once before the
         counters become slow to read."""
         return PLANNED_KEYS // max(1, max(map(len, self._names.values())) ** 2 * types)

@@ -84,7 +84,7 @@ class Fleet(Protocol):
     def deaths(self) -> list[Death]:
         """Returns the deaths of agents since the last call."""
 
-    def lead_s(self, nodes: int, runs: int) -> float:
+    def compute_start_lead_s(self, nodes: int, runs: int) -> float:
         """Returns how many seconds in advance the command to start this many `runs` must be sent,
         so that all agents can prepare in time."""
 

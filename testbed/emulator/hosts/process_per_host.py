@@ -56,5 +56,5 @@ class ProcessPerHost(SharedProcesses):
             self._pids.pop(node, None)
         return deaths
 
-    def lead_s(self, nodes: int, runs: int) -> float:
+    def compute_start_lead_s(self, nodes: int, runs: int) -> float:
         return self.LEAD_S + nodes * (self.LEAD_PER_NODE_S + self.LEAD_PER_RUN_AND_NODE_S * runs)

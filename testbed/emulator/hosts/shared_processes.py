@@ -216,7 +216,7 @@ class SharedProcesses:
         deaths, self._deaths = self._deaths, []
         return deaths
 
-    def lead_s(self, nodes: int, runs: int) -> float:
+    def compute_start_lead_s(self, nodes: int, runs: int) -> float:
         parallel_processes = min(len(self._drivers), machine.count_processors())
         return self.LEAD_S + nodes / parallel_processes * self.LEAD_PER_RUN_AND_NODE_S * runs
 

@@ -12,7 +12,8 @@ OVERTAKEN = VoidReason(
     "the kernel delivered a datagram that had already been counted as lost; this machine needs "
     "clock = real"
 )
-"""The reason to void a run in which the kernel was so slow that the clock overtook a datagram."""
+"""The reason to void a run in which the kernel delivered a datagram only after virtual time had
+advanced past its arrival."""
 
 
 class SkippingFleet(SharedProcesses):
@@ -31,7 +32,8 @@ class SkippingFleet(SharedProcesses):
         self.failure: VoidReason | None = None
         """The error that stopped the clock, or "". The caller clears it."""
 
-    def lead_s(self, nodes: int, runs: int) -> float:
+    def compute_start_lead_s(self, nodes: int, runs: int) -> float:
+        """Agents need no advance notice of a start, because the clock stops while they prepare."""
         return 0.0
 
     def reports(self) -> Iterator[dict[str, Any]]:
@@ -53,6 +55,7 @@ class SkippingFleet(SharedProcesses):
 
     def _replace_driver(self, index: int) -> None:
         super()._replace_driver(index)
+        # The new process continues from the virtual time of the one that died.
         self.send({"do": "inherit", "now_ns": self.now_ns}, None, sleep_briefly)
 
 

@@ -2,7 +2,7 @@
 conditions.
 
 An axis is a setting that varied for one protocol. A setting that changed only together with an
-earlier axis, as a list in `[run]` does with the size, is not an axis.
+earlier axis, such as one with a separate value for each network size, is not an axis.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence

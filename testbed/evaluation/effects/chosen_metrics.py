@@ -168,7 +168,8 @@ def add_unit(figure: Figure) -> Figure:
 
 
 def name_required_runs(name: str, rows: Sequence[Row]) -> str:
-    """Names the kind of run that has a metric; "" if it needs none, or if a row is of that kind."""
+    """Names the kind of run that a metric requires; "" if any kind will do, or if some row has runs
+    of that kind."""
     needs = metrics.load(name).NEEDS if name in metrics.names() else None
     kinds = {row.get("settings", {}).get("kind") for row in rows}
     if needs is streams.has_streams and "stream" not in kinds:

@@ -90,8 +90,8 @@ class Measure:
         return f"{self.place.name} {self.figure.plural}"
 
     def describe(self, row: Row) -> str:
-        """Returns the mean of a row for a sentence, and until when it was counted if it is no
-        total."""
+        """Returns the mean of a row for a sentence, and until when it was counted if it is only
+        a partial cost."""
         return f"{self.describe_amount(row)} {self.figure.counted([row])}".rstrip()
 
     def describe_amount(self, row: Row) -> str:
@@ -277,7 +277,7 @@ def _choose_multicast_measures(rows: Sequence[Row], shown: Figures) -> list[Meas
     loads = _choose_load_measures(rows, shown)
     found = [*loads, *found] if all(row.get("about_load") for row in rows) else [*found, *loads]
     if cost and cost.metric in CORE_TOTALS.values():
-        # A count weighs a payload like an announcement, so similar counts can hide unequal bytes.
+        # Large payloads and short announcements count alike, so similar counts may differ in bytes.
         cost = (
             figures.choose_bytes_figure(rows)
             if shown.topic is figures.STREAM

@@ -32,7 +32,7 @@ class Table:
     swept: Sequence[str]
     """The settings that a sweep has varied."""
     kind: str
-    """The words for saturated runs, if a script has saved several kinds of run; otherwise ""."""
+    """A label that marks saturated runs, if a script has saved several kinds of run; else ""."""
     is_paired: bool
     """Whether the second half of the rows is compared with the first half, as in `compare`."""
     shown: Figures

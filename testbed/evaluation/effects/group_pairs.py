@@ -43,23 +43,24 @@ def pair_cells(first: Group, second: Group) -> Pairing:
     one, other = _collect_cell_settings(first, second)
     changed = _find_changed_conditions([*one.values()], [*other.values()])
     if not any(_match_cells(one, other, changed)):
-        # A network from a file, and a list in `[run]`, have another value at each size.
+        # Some settings change with the number of hosts: a network from a file, and any setting for
+        # which the experiment file lists one value per size. So compare the groups size by size.
         for nodes in sorted({cell["nodes"] for cell in one.values()}):
             sides = ([c for c in side.values() if c["nodes"] == nodes] for side in (one, other))
             changed |= _find_changed_conditions(*sides)
     indices = list(_match_cells(one, other, changed))
     first_rows = {row["cell"]: row for row in cell_summary.summarize_cells(first.tables)}
     second_rows = {row["cell"]: row for row in cell_summary.summarize_cells(second.tables)}
-    labels = _label_pairs([one[a] for a, _ in indices], but=(*changed, "network", "nodes"))
+    labels = _label_pairs([one[a] for a, _ in indices], omitted=(*changed, "network", "nodes"))
     pairs = []
     for (a, b), label in zip(indices, labels, strict=True):
         pairs.append(Pair((first_rows[a], second_rows[b]), label))
     return Pairing(pairs, changed, (len(one) - len(pairs), len(other) - len(pairs)))
 
 
-def _label_pairs(cells: Sequence[CellSettings], but: Collection[str]) -> list[str]:
+def _label_pairs(cells: Sequence[CellSettings], omitted: Collection[str]) -> list[str]:
     """Returns a label for each pair, with the conditions that set its first cell apart."""
-    differing = [name for name in row_settings.list_differing(cells) if name not in but]
+    differing = [name for name in row_settings.list_differing(cells) if name not in omitted]
 
     def format_condition(name: str, value: Any) -> str:
         is_bare = name == "protocol" or row_settings.is_choice(name, value)
@@ -85,7 +86,7 @@ def _collect_cell_settings(*groups: Group) -> list[dict[int, CellSettings]]:
         for group in groups
     ]
     cores = [cell.parameters.get("core", "") for side in sides for cell in side.values()]
-    # A user's topology may have a parameter of this name that is no text.
+    # A user's topology may have a parameter of this name that is not a string.
     if all(isinstance(each, str) for each in cores) and any(split_core(each)[0] for each in cores):
         sides = [{index: _spell_out_core(cell) for index, cell in side.items()} for side in sides]
     differ = find_differences([cell for side in sides for cell in side.values()])

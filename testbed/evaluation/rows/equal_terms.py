@@ -2,6 +2,7 @@
 differences.
 
 A cost is a *total* if it was counted until the protocol stopped sending, and otherwise *partial*.
+In a *saturated* run, all hosts gossip from the start, for a given number of rounds.
 """
 
 from collections.abc import Iterable, Sequence
@@ -95,8 +96,8 @@ def mixes_windows(metric: str, rows: Iterable[Row]) -> bool:
 
 
 def mixes_lengths(metric: str, rows: Iterable[Row]) -> bool:
-    """Returns whether a cost or a peak is of saturated runs of different lengths. Both grow with
-    the rounds that were measured."""
+    """Returns whether a cost or a peak comes from saturated runs of different lengths. Both grow
+    with the number of measured rounds."""
     if traits(metric).kind == "peak":
         return len({(*row["measured_rounds"],) for row in rows if "measured_rounds" in row}) > 1
     if not display(metric).cost:
@@ -114,7 +115,7 @@ def mixes_lengths(metric: str, rows: Iterable[Row]) -> bool:
 
 def list_host_shares(metric: str, rows: Iterable[Row]) -> list[str]:
     """Returns the different percentages of hosts that a metric such as `rounds_to_reach` stands for
-    in the rows. Each result takes its percentage from its claims."""
+    in the rows. The user's claims on a result set that percentage, so results may differ in it."""
     if metric not in WITH_HOSTS:
         return []
     fractions = {r.get("reach_shares", {}).get(metric, DEFAULT_HOSTS) for r in rows if metric in r}
@@ -203,8 +204,8 @@ def rounds_distort(metric: str, rows: Iterable[Row]) -> bool:
 
 
 def depends_on_chosen_round(metric: str, rows: Iterable[Row]) -> bool:
-    """Returns whether a metric in seconds follows a round that the testbed chose in some rows, but
-    no round in others. Their ratio would then measure the machine."""
+    """Returns whether a metric in seconds depends on an automatically chosen round length in some
+    rows, and on no round length in others. A ratio of the two would reflect the machine's speed."""
     if not is_in_seconds(metric):
         return False
     chosen, without_rounds = [], []
@@ -213,7 +214,8 @@ def depends_on_chosen_round(metric: str, rows: Iterable[Row]) -> bool:
             without_rounds.append(row)
         elif not (cell_row.is_program(row) or row.get("given_round_s")):
             chosen.append(row["round_s"])
-    # The simulator always has the documented round, but no programs.
+    # Simulated rounds always last `AUTO_ROUND_S`, on any machine. A row of an external program
+    # means that the runs were emulated, even if their rounds have that length.
     is_arbitrary = any(map(cell_row.is_program, without_rounds)) or {*chosen} != {AUTO_ROUND_S}
     return bool(chosen and without_rounds and is_arbitrary)
 

@@ -34,7 +34,7 @@ class Mean:
     binomial_trials: int = 0
     """The number of trials, if the interval is a binomial one."""
     draws: int = 0
-    """The number of draws of random faults, if runs shared them."""
+    """The number of independent samples of random faults, if several runs shared each sample."""
 
     @property
     def samples(self) -> int:

@@ -30,7 +30,7 @@ def replace_digests(
     settings: Sequence[Mapping[str, Any]], parameters: Sequence[Mapping[str, Any]]
 ) -> list[dict[str, Any]]:
     """Returns copies of the settings of some cells, with readable names for their long values.
-    Equal values get equal words. `parameters` has the whole texts of each cell's topology
+    Equal values get equal names. `parameters` has the whole texts of each cell's topology
     parameters."""
     copies = [{**own} for own in settings]
     for name in {name for own in settings for name in own if _has_digest(own[name])}:

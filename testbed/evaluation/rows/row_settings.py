@@ -187,7 +187,8 @@ def list_varied_within_protocol(settings: Sequence[Settings]) -> list[str]:
 
 
 def list_paired_with_size(settings: Sequence[Settings]) -> list[str]:
-    """Returns the settings that change only together with the size, as a list in `[run]` does."""
+    """Returns the settings that change only together with the size, such as those for which the
+    experiment file lists one value per size."""
     sizes = [(own["protocol"], own["nodes"]) for own in settings]
     return [
         name
@@ -437,6 +438,6 @@ def _drop_program_defaults(settings: Sequence[dict[str, Any]]) -> None:
 
 
 def capitalize(text: str) -> str:
-    """Capitalizes the first letter of a text. Names that are no words, such as `push_pull` and
+    """Capitalizes the first letter of a text. Identifiers and acronyms, such as `push_pull` and
     `srm`, keep their first letter."""
     return text if re.match(r"\w*_|[^\Waeiouy]{2,}\b", text) else text[0].upper() + text[1:]

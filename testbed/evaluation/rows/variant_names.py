@@ -23,7 +23,7 @@ _NEVER_NAMED = ("evidence", "protocol", "faults")
 """A plot shows the first two in its own way, and the fields of a fault name its kind."""
 _GRAPHS = ("network", "overlay")
 _MAY_FOLLOW_SIZE = ("network", *(each.name for each in fields(RunSettings)))
-"""Settings that may have another value at each size of one experiment."""
+"""Settings that may have a different value at each size of one experiment."""
 
 
 @dataclass(frozen=True)

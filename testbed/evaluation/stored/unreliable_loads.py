@@ -59,7 +59,7 @@ def _evaluate_again(
 
 def _should_replace(new: Verdict, old: Verdict) -> bool:
     """Returns whether a new verdict replaces a stored one. Both must test the same runs. A refuted
-    claim stays refuted unless the new verdict is blocked."""
+    claim stays refuted unless the runs can now neither support nor refute it."""
     is_final = old.verdict == REFUTED and not new.blocked
     return _has_same_runs(new, old) and not is_final
 

@@ -105,7 +105,7 @@ class Timeline:
                     yield state.links(self.mesh)[1]
 
     @property
-    def settled(self) -> bool:
+    def is_static(self) -> bool:
         """Whether all steps come before the start. Then the runs need not start together."""
         return all(step.at_s <= 0 and step.infected is None for step in self.steps)
 
@@ -199,7 +199,9 @@ class State:
 
     def holds_messages(self, playback: Playback) -> bool:
         """Returns whether a paused node may still resume and receive its queued messages."""
-        return any(playback.returning or not self.has_failed(node) for node in self.paused)
+        return any(
+            playback.has_pending_recovery or not self.has_failed(node) for node in self.paused
+        )
 
     def has_failed(self, node: int) -> bool:
         """Returns whether a node is dead, paused or dropping payloads. A slow node does not
@@ -340,7 +342,7 @@ class Playback:
         self._waiting = [step for step in timeline.steps if step.infected is not None]
         self._awaited = self._find_next_threshold()
         self._turns = timeline.turns
-        self._returns = sum(map(self._may_restore_node, self._due))
+        self._pending_recoveries = sum(map(self._may_restore_node, self._due))
         """Number of scheduled steps that may make a node correct again."""
 
     @property
@@ -349,19 +351,19 @@ class Playback:
         return self._due[0].at_s if self._due else inf
 
     @property
-    def returning(self) -> bool:
+    def has_pending_recovery(self) -> bool:
         """Whether a later step may make a node correct again.
 
         Drivers call this for every report of an agent.
         """
-        return self._returns > 0
+        return self._pending_recoveries > 0
 
     def take(self, now_s: float) -> list[Step]:
         """Removes and returns the steps that are due by `now_s`."""
         taken = []
         while self._due and self._due[0].at_s <= now_s:
             taken.append(self._due.popleft())
-        self._returns -= sum(map(self._may_restore_node, taken))
+        self._pending_recoveries -= sum(map(self._may_restore_node, taken))
         return taken
 
     def reached(self, fraction: float, now_s: float) -> None:
@@ -372,7 +374,7 @@ class Playback:
         begun = [step for step in self._waiting if fraction >= (step.infected or 0.0)]
         self._waiting = [step for step in self._waiting if fraction < (step.infected or 0.0)]
         self._awaited = self._find_next_threshold()
-        self._returns += sum(map(self._may_restore_node, begun))
+        self._pending_recoveries += sum(map(self._may_restore_node, begun))
         timed = [replace(step, at_s=now_s + step.at_s) for step in begun]
         self._due = deque(sorted([*self._due, *timed], key=lambda step: step.at_s))
 

@@ -143,7 +143,7 @@ def _find_batch_starts(cell: Cell, sampler: FaultSampler, *, in_real_time: bool)
     if (needs_draws and not in_real_time) or (is_random and run.concurrent == 1):
         return range(run.repeats)
     follows_source = any(fault.follows_source for fault in cell.faults)
-    if run.kind == "stream" or follows_source or not sampler.draw(0).settled:
+    if run.kind == "stream" or follows_source or not sampler.draw(0).is_static:
         return range(0, run.repeats, at_once)
     if not needs_draws:
         batch_count = SETTLED if cell.faults else 1

@@ -60,7 +60,7 @@ class GossipCommands:
             _import_uninterrupted("pandas")
             settings = dict(word.split("=", 1) for word in words)
             self._print(self.mn.start_gossip(protocol, **settings))
-            if self._get_state().idle_run:
+            if self._get_state().detector_run:
                 self._print("the hosts are now probing each other; `watch` shows failures and load")
 
     def do_rumor(self, line: str) -> None:
@@ -89,7 +89,8 @@ class GossipCommands:
         if any(spread.missing for spread in spreads):
             return
         is_only_rumor = len(controller.monitor.running) == 1
-        is_endless = state.order.options.get("retention") == "forever"
+        protocol_options = state.order.options
+        is_endless = protocol_options.get("retention") == "forever"
         if is_endless and controller.has_core and is_only_rumor:
             self._count_load("all hosts are now gossiping")
         else:
@@ -102,7 +103,7 @@ class GossipCommands:
         state = self._get_state()
         controller = state.controller
         spreads = self._select_rumors(line.split()) or state.spreads[-1:]
-        if not (spreads or state.idle_run):
+        if not (spreads or state.detector_run):
             raise UsageError("there is no rumor yet; type `rumor` first")
         self._show_spreads(spreads)
         if controller.monitor.detects_failures and controller.monitor.running:
@@ -322,7 +323,7 @@ class GossipCommands:
         try:
             atomic_files.write_atomically_by(path, figure.savefig)
         except atomic_files.ResultsError as error:
-            raise error.keeping("name another file") from None
+            raise error.with_hint("name another file") from None
         self._print(f"saved {path}")
 
     def do_save(self, line: str) -> None:

@@ -35,6 +35,7 @@ class Measurement:
     title: str
     """A phrase for warnings, such as "the rumor from h1"."""
     order: Order
+    """The command that started the run on the agents."""
     gossip_seed: int
     code: bytes
     """The contents of the user's protocol file. Empty for a built-in protocol."""

@@ -153,5 +153,5 @@ def _complete_directory(outcome: Outcome, tables: RunTables, *, draws: bool) -> 
     except (TestbedError, OSError) as error:
         message = f"{error}; {_format_hint(run_dir)}"
         if isinstance(error, atomic_files.ResultsError):  # replace its advice to use another folder
-            message = str(error.keeping(_format_hint(run_dir)))
+            message = str(error.with_hint(_format_hint(run_dir)))
         warnings.warn(message, Notice, stacklevel=1)

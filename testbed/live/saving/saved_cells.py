@@ -77,8 +77,8 @@ def complete_labels(cells: Sequence[Cell]) -> list[Cell]:
 
 
 def make_cell(order: Order, network: Description, settings: RunSettings) -> Cell:
-    """Returns the cell for live runs with this order, network and settings. It stores the network
-    as text, unless a built-in topology reproduces that network."""
+    """Returns the cell for live runs with this start command (`order`), network and settings. It
+    stores the network as text, unless a built-in topology reproduces that network."""
     cell = Cell(
         index=0,
         protocol=programs.load(order.protocol).name,

@@ -201,5 +201,5 @@ def _write_file(file: Path, page: str | bytes) -> Path:
         atomic_files.write_atomically_by(file, lambda partial: partial.write_bytes(data))
     except atomic_files.ResultsError as error:
         option = spelling.choose_spelling("--output FILE", "file=...")
-        raise error.keeping(f"choose another file with {option}") from error
+        raise error.with_hint(f"choose another file with {option}") from error
     return file

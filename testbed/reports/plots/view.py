@@ -89,7 +89,7 @@ class View:
     ylabel: str = ""
     _beside_experiments: tuple[str, ...] = ()
     """The experiments of `beside`, after which a copy of the plot is named."""
-    _joins_costs: bool = False
+    _shares_cost_panel: bool = False
     """Whether totals and partial costs share a panel, as programs that index the axes expect."""
 
     def __post_init__(self) -> None:

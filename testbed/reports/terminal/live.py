@@ -76,7 +76,7 @@ class LiveProgress(BarProgress):
         self._asked_s = self._clock()
         return True
 
-    def crossed(self, packets: int) -> None:
+    def report_core_packets(self, packets: int) -> None:
         """Updates the core's load from a new reading of its packet counter."""
         now_s = self._clock()
         if (

@@ -84,7 +84,7 @@ class Dissemination:
         that have just ended.
         """
         self.fault_injector.begin()
-        if self._batch.timeline.settled:  # no fault occurs after the start
+        if self._batch.timeline.is_static:  # no fault occurs after the start
             # One new multicast at a time keeps the load even.
             next_start_s = time.monotonic()
             while self._waiting_runs or self._active_runs:
@@ -135,7 +135,7 @@ class Dissemination:
         self._meter.read_if_due(self.fault_injector.next_s - self.fault_injector.seconds())
         if self._progress.wants_core():
             _, counts = self._session.sample_core()
-            self._progress.crossed(sum(count.packets for count in counts))
+            self._progress.report_core_packets(sum(count.packets for count in counts))
         for death in self._session.deaths():
             for run in self._active_runs.values():
                 run.replicate.reasons.append(death)
@@ -158,7 +158,7 @@ class Dissemination:
             # Sources report their multicast while they prepare, before the run starts.
             is_complete = (
                 now_ns >= replicate.start_ns
-                and not self.fault_injector.playback.returning
+                and not self.fault_injector.playback.has_pending_recovery
                 and correct_nodes <= run.infected
             )
             is_sending = partial(self._end_detector.is_sending, replicate, now_ns)

@@ -153,13 +153,13 @@ class VirtualTimeRun:
                 - self._done_nodes
                 - self._find_exempt_nodes()
             )
-        if self._fault_injector.playback.returning:
+        if self._fault_injector.playback.has_pending_recovery:
             return None
         return set(self._fault_injector.state.correct(self._source)) - self._done_nodes
 
     def _find_exempt_nodes(self) -> frozenset[int]:
         """Returns the failed nodes for which a stream does not wait."""
-        if self._fault_injector.playback.returning or not self._replicate.order.messages:
+        if self._fault_injector.playback.has_pending_recovery or not self._replicate.order.messages:
             return frozenset()
         return self._fault_injector.faulty
 
@@ -184,7 +184,7 @@ class VirtualTimeRun:
             self._progress.reached(replicate.order.run, len(self._done_nodes), node_count, rounds)
         if self._progress.wants_core():
             _, counts = session.sample_core()
-            self._progress.crossed(sum(count.packets for count in counts))
+            self._progress.report_core_packets(sum(count.packets for count in counts))
         replicate.reasons += session.deaths()
         if session.skip_failure and not replicate.reasons:
             replicate.reasons.append(session.skip_failure)

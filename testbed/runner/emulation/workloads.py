@@ -2,7 +2,8 @@
 
 In a *dissemination*, a number of multicasts spread at the same time, until each has reached every
 node or its time limit. In a *saturated* cell, every node gossips several multicasts in each round.
-In a *stream*, sources send many multicasts.
+In a *stream*, sources send many multicasts. A `Replicate` is the record of one run, and its `order`
+is the command that starts the run on the agents.
 
 The packet counters of all routers are read before and after a group of disseminations or streams.
 In streams and under timed faults, the core is also read in each round. In a saturated cell, the
@@ -112,9 +113,11 @@ class Workloads:
         start, and there is no warm-up, do several runs share one injection."""
         round_s, counters = cell.run.planned_round_s, self._session.run_counters
         assert counters is not None
-        max_countable_runs = counters.fitting_runs(len(catalog.load(cell.protocol_source).messages))
+        max_countable_runs = counters.compute_max_runs(
+            len(catalog.load(cell.protocol_source).messages)
+        )
         for batch in self.make_batches(cell, round_s):
-            can_share_faults = batch.timeline.settled and not batch.replicates[0].order.warm_up_s
+            can_share_faults = batch.timeline.is_static and not batch.replicates[0].order.warm_up_s
             group_size = max(1, max_countable_runs) if can_share_faults else 1
             for first in range(0, len(batch.replicates), group_size):
                 self._run_virtual_time_group(
@@ -167,7 +170,7 @@ class Workloads:
         elif counters := self._session.run_counters:
             message_types = len(catalog.load(cell.protocol_source).messages)
             group_size = max(
-                counters.fitting_runs(message_types), compute_concurrency(cell, round_s)
+                counters.compute_max_runs(message_types), compute_concurrency(cell, round_s)
             )
         for first in range(0, len(batch.replicates), group_size):
             group = replace(batch, replicates=batch.replicates[first : first + group_size])
@@ -353,7 +356,7 @@ class Workloads:
         """Passes the core's packet count to the progress display, if the display asks for it."""
         if self._progress.wants_core():
             _, counts = self._session.sample_core()
-            self._progress.crossed(sum(count.packets for count in counts))
+            self._progress.report_core_packets(sum(count.packets for count in counts))
 
     def run_streams(self, cell: Cell, planned_batches: Sequence[Batch]) -> None:
         """Runs batches of streams, one batch after the other, and counts the packets of each.
@@ -437,7 +440,9 @@ class Workloads:
                     )
             # Streams do not wait for nodes that will not come back.
             failed_nodes = (
-                frozenset() if fault_injector.playback.returning else fault_injector.faulty
+                frozenset()
+                if fault_injector.playback.has_pending_recovery
+                else fault_injector.faulty
             )
             for number, replicate in list(active_runs.items()):
                 done_nodes = len(replicate.settled | failed_nodes)

@@ -224,7 +224,7 @@ def follow_job(line: _Reconnector, name: str, folder: Path, progress: Progress) 
             f"the run is kept on {line.machine.name}; download it with: testbed remote fetch "
             f"{line.machine.name}"
         )
-        raise error.keeping(kept) from error
+        raise error.with_hint(kept) from error
     line.ask("end", name)
     return path
 

@@ -100,7 +100,7 @@ def validate(
             if not resume_log.run_dirs:
                 raise
             option = spelling.spell_option("resume", True)
-            raise error.keeping(f"finished experiments are kept: {option}") from error
+            raise error.with_hint(f"finished experiments are kept: {option}") from error
         except KeyboardInterrupt as error:
             error.args = (*resume_log.run_dirs,)
             raise

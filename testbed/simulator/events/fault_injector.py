@@ -141,14 +141,16 @@ class SimulatedFaultInjector:
                 else:
                     self._unreached.discard(node)
         self._changed_nodes.clear()
-        self._simulation.missing = len(self._unreached) + self._playback.returning
+        self._simulation.missing = len(self._unreached) + self._playback.has_pending_recovery
 
     def _apply_steps(self, steps: Sequence[Step]) -> None:
         simulation = self._simulation
         for step in steps:
             self._apply_step(step)
         state = self.state
-        if not self._playback.returning:  # as in emulation, a stream then ignores failed nodes
+        if (
+            not self._playback.has_pending_recovery
+        ):  # as in emulation, a stream then ignores failed nodes
             for node in filter(state.has_failed, self._maybe_failed):
                 simulation.exempt(node)
             self._maybe_failed.clear()

@@ -37,7 +37,8 @@ def describe_early_counts(tables: RunTables) -> Iterator[str]:
 
 
 def describe_overloads(overloads: Sequence[Overload], cells: int) -> list[str]:
-    """Returns a line on the worst of the overloads in so many cells, if one lasted a round."""
+    """Returns a line on the worst overload, if any lasted at least a round. `cells` is the total
+    number of cells."""
     overloads = [each for each in overloads if each.longest_rounds >= 1]
     if not overloads:
         return []

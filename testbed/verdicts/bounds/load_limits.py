@@ -1,6 +1,7 @@
 """Tests a limit on a mean load, such as `core_packets_per_round <= 40`, with Student's t-test.
 
 Each sample is already a mean over many rounds or runs, so it is close to normally distributed.
+A finding's `blocks` are the reasons that rule out any verdict.
 """
 
 import math
@@ -30,6 +31,7 @@ def evaluate_load(
     values: list[float] = []
     place, candidates = "", 1
     if bound.mean:
+        # Runs that shared their random faults are not independent, and count as one "draw".
         count = statistics.get("draws", statistics.get("n", 0))
     else:
         values, place, candidates = _collect_samples(bound.metric, cell, tables)
@@ -55,7 +57,8 @@ def evaluate_load(
     conditions = cell_conditions.read_conditions(tables)[index]
     length = {}
     if conditions.run.kind == "saturated":
-        # The advice is a multiple of these rounds, so they must cover whole periods of each timer.
+        # If the verdict is open, the user is advised to measure for a multiple of these rounds. So
+        # they must cover whole periods of each timer.
         rounds = fit_periods(conditions.run.rounds, conditions.timers, cell.rows["round_s"].min())
         length = {"rounds": rounds, "repeats": cell.runs}
     notes = finding.notes

@@ -2,6 +2,9 @@
 
 Numeric limits, comparisons and growth rates use the same checks. Each `Flaw` states the direction
 of its bias. For example, a load that can only be too low still refutes an upper limit.
+
+A cell's runs are passed as an `Arm` (the runs of one protocol under one set of conditions). Its
+`blocks` are the reasons that rule out any verdict, such as too many void runs.
 """
 
 import math
@@ -37,7 +40,8 @@ _EARLY_COUNT = (
     "experiment again"
 )
 _SLOWDOWN = 10
-"""The factor by which to lengthen a round. It is a guess, because a full link hides its demand."""
+"""The factor by which to lengthen a round. It is a guess, because the counters of a congested link
+do not show the offered load."""
 _BURST_S = 0.005
 """Packets that are sent within this time may arrive together, because of the scheduler."""
 
@@ -158,6 +162,7 @@ def _check_saturated_load(bound: Bound, cell: Arm, tables: RunTables, index: int
     if bound.metric in batches or is_peak:
         batches = load_samples.mark_metric_omissions(tables, batches, bound.metric)
     for omission in load_samples.list_omissions(batches):
+        # Saturated runs omit the packets that are sent only while a multicast is still spreading.
         bias = Bias.TOO_LOW if omission.needs_spread else Bias.UNREPRESENTATIVE
         if omission.blocks:
             # Later rounds may have a higher peak, but they cannot undo the one that was seen.
@@ -169,8 +174,8 @@ def _check_saturated_load(bound: Bound, cell: Arm, tables: RunTables, index: int
 def _suggest_load_remedy(
     bound: Bound, index: int, batches: pd.DataFrame, tables: RunTables
 ) -> Change | None:
-    """Returns the remedy for an unreliable saturated load; None if neither a setting nor a
-    converted claim helps."""
+    """Returns the remedy for an unreliable saturated load: other settings, or a claim on the
+    packets per multicast instead. None if neither helps."""
     if metric := load_samples.suggest_metric(batches, bound.metric):
         place = metric.removeprefix("added_").partition("_packets")[0]
         packets, per_round = 1.0, f"{place}_packets_per_round"

@@ -44,8 +44,8 @@ def select_samples(bound: Bound, cells: Sequence[Arm], tables: RunTables) -> dic
 
 
 def _split_by_kind(bound: Bound, arm: Arm, tables: RunTables) -> list[Arm]:
-    """Returns the parts of an arm of one size that each get a verdict. If a script mixed several
-    kinds of run, only the kinds that measure the bound's metric get one."""
+    """Splits the runs of one protocol and size (`arm`) into parts that each get a verdict. If a
+    script mixed several kinds of run, only the kinds that measure the bound's metric get one."""
     kind = arm.rows["conditions"].map(lambda cell: cell.run.kind)
     groups = (rows for _, rows in arm.rows.groupby("cell" if bound.mean else kind))
     parts = [replace(arm, rows=rows, cells=(rows["conditions"].iloc[0],)) for rows in groups]

@@ -17,17 +17,18 @@ JOINED_FOOTNOTE = "Totals and partial counts share an axis here, but are not com
 
 
 def split_cells(
-    metric: str, cells: Sequence[PlotCell], *, joins_costs: bool = False
+    metric: str, cells: Sequence[PlotCell], *, shares_cost_panel: bool = False
 ) -> dict[str, list[PlotCell]]:
     """Returns the groups of cells whose values of a metric may share an axis, by their title. The
-    title is "" if all cells may. With `joins_costs`, totals and partial costs stay together."""
+    title is "" if all cells may. With `shares_cost_panel`, totals and partial costs stay
+    together."""
     by_share: dict[str, list[PlotCell]] = {}
     for cell in cells:
         for share in equal_terms.list_host_shares(metric, [cell.row]):
             by_share.setdefault(f"{share} of the hosts", []).append(cell)
     if len(by_share) > 1:
         return by_share
-    if joins_costs or equal_terms.is_fair_load(metric, [cell.row for cell in cells]):
+    if shares_cost_panel or equal_terms.is_fair_load(metric, [cell.row for cell in cells]):
         return {"": [*cells]}
     stopping = [_identify_protocol(c) for c in cells if not cell_row.has_partial_costs(c.row)]
     parts: dict[str, list[PlotCell]] = {STOPPED: [], SENDING: []}

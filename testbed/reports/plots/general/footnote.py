@@ -110,7 +110,7 @@ class Footnote:
         ]
         if any(comparable_parts.SENDING in each for each in self.plot.parts.values()):
             sentences.append(comparable_parts.FOOTNOTE)
-        elif self.plot.layout.view._joins_costs:
+        elif self.plot.layout.view._shares_cost_panel:
             for name in self.plot.layout.y:
                 parts = comparable_parts.split_cells(name, self.plot.select_cells_showing(name))
                 if comparable_parts.SENDING in parts:

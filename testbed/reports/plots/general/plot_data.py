@@ -96,7 +96,9 @@ class PlotData:
         group, and the axis label states the difference."""
         if self.layout.view.panels or self.layout.kind == "trade_off":
             return {name: {"": self.select_cells_showing(name)} for name in self.layout.y}
-        split = partial(comparable_parts.split_cells, joins_costs=self.layout.view._joins_costs)
+        split = partial(
+            comparable_parts.split_cells, shares_cost_panel=self.layout.view._shares_cost_panel
+        )
         return {name: split(name, self.select_cells_showing(name)) for name in self.layout.y}
 
     @cached_property

@@ -186,5 +186,5 @@ def test_no_other_folder_is_advised_once_results_are_kept(
     with pytest.raises(ResultsError) as refusal, atomic_files.catch_write_errors(tmp_path / "x"):
         raise refused(number)
     across = pickle.loads(pickle.dumps(refusal.value))  # as from a worker
-    said = str(across.keeping("trials are kept"))
+    said = str(across.with_hint("trials are kept"))
     assert said == f"{tmp_path}/x: {os.strerror(number)}{remedy}; trials are kept"

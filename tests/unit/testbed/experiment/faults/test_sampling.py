@@ -272,9 +272,9 @@ def test_steps_are_handed_out_when_due_and_those_on_infection_once_it_is_reached
     playback.reached(0.4, now_s=1.0)
     assert playback.take(9.0) == []
     playback.reached(0.5, now_s=2.0)
-    assert playback.next_s == 2.0 and playback.returning
+    assert playback.next_s == 2.0 and playback.has_pending_recovery
     assert [step.do for step in playback.take(2.0)] == ["kill"]
     playback.reached(0.9, now_s=2.5)
     assert playback.next_s == 3.0
     assert [step.do for step in playback.take(3.0)] == ["restart"]
-    assert not playback.returning
+    assert not playback.has_pending_recovery

@@ -138,7 +138,7 @@ def test_a_node_under_a_periodic_fault_always_counts_as_correct(turning: dict[st
         turns.add(bool(state.paused or state.down))
         assert state.correct(0) == state.correct(1) == set(range(8))
     assert turns == {False, True}
-    assert not Playback(course.timeline).returning, "no run waits for the last turn"
+    assert not Playback(course.timeline).has_pending_recovery, "no run waits for the last turn"
 
 
 def test_steps_that_wait_for_a_fraction_begin_with_it_in_the_order_of_the_file() -> None:
@@ -149,14 +149,14 @@ def test_steps_that_wait_for_a_fraction_begin_with_it_in_the_order_of_the_file()
     )
     playback = Playback(course.timeline)
     playback.reached(0.125, 1.0)
-    assert (playback.next_s, playback.returning) == (9.0, False)
+    assert (playback.next_s, playback.has_pending_recovery) == (9.0, False)
     playback.reached(0.625, 2.0)
     playback.reached(0.75, 2.5)
-    assert playback.returning
+    assert playback.has_pending_recovery
     assert [(step.at_s, step.do) for step in playback.take(8)] == [
         *((2.0, "kill"), (2.0, "pause"), (5.0, "restart"))
     ]
-    assert not playback.returning
+    assert not playback.has_pending_recovery
     assert [step.nodes for step in playback.take(9)] == [(3,)]
     assert playback.next_s == float("inf")
 

@@ -43,11 +43,11 @@ def test_core_load_is_the_packet_rate_since_the_last_sample() -> None:
     clock = Clock()
     watching = live.LiveProgress(progress.make_bar(Console(file=io.StringIO())), clock)
     assert watching.wants_core() and not watching.wants_core()
-    watching.crossed(1000)
+    watching.report_core_packets(1000)
     clock.now_s += 2
     assert watching.wants_core()
-    watching.crossed(1500)
-    watching.crossed(20)  # the first look at the next network
+    watching.report_core_packets(1500)
+    watching.report_core_packets(20)  # the first look at the next network
     watching.judged(10, 1)
     text = watching.picture().plain
     assert "core router: 250 packets per second" in text
