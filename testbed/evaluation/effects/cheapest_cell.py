@@ -82,9 +82,17 @@ def choose_cheapest_cell(grid: Grid, shown: Figures) -> Cheapest | None:
         rows_by_name = dict(zip(grid.names(cells), (cell.row for cell in cells), strict=True))
         if len(cells) == 1 or not any(map(keeps_bounds, rows_by_name.values())):
             continue
+        if limits_differ([*rows_by_name.values()]):
+            continue
         if cheapest := find_cheapest(rows_by_name, shown):
             return replace(cheapest, candidates=cells, faults_vary=faults_vary)
     return None
+
+
+def limits_differ(rows: Sequence[Row]) -> bool:
+    """Returns whether the formula of a threshold gives these rows different limits."""
+    limits = {(each["bound"], each.get("limit")) for row in rows for each in row.get("bounds", ())}
+    return len(limits) > len({name for name, _ in limits})
 
 
 def _make_group_key(row: Row) -> tuple[object, ...]:

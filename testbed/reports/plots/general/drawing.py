@@ -13,6 +13,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
+from testbed.evaluation.effects.cheapest_cell import limits_differ
 from testbed.evaluation.rows.row_settings import capitalize
 from testbed.reports.plots import plotted_values
 from testbed.reports.plots.general import (
@@ -49,6 +50,9 @@ DODGE = 0.25
 other. The unit is the font size; 0.25 is half the width of a marker."""
 CLAIM_FONT_SIZE, CLAIM_LINE_HEIGHT = 0.85, 1.1
 """The font size and line height of the claims above a panel, relative to the normal font size."""
+MAX_CLAIM_LINES = 5
+"""The most lines of claims and verdicts above a panel. If one panel needs more, all claims go into
+the footnote, so that no verdict is more prominent than another."""
 
 
 def draw(
@@ -67,8 +71,8 @@ def draw(
     cells = make_comparable(cells)
     by_size = group_cells(cells, ["nodes"]).values()
     claim_sets = {frozenset(claim for cell in group for claim in cell.claims) for group in by_size}
-    if len(claim_sets) > 1:
-        # The claims differ between sizes, so marking one cell as the cheapest would mislead.
+    if len(claim_sets) > 1 or limits_differ([cell.row for cell in cells]):
+        # The cells meet different demands, so marking one as the cheapest would mislead.
         cells = [replace(cell, cheapest="") for cell in cells]
     plot = Plot(cells, layout.choose_layout(cells, view), predict, goal)
     with theme.style_context():
@@ -85,6 +89,10 @@ class Plot(PlotWithAxes):
         font_inches = theme.text_size() / 72
         width = theme.paper_width() or SCREEN_WIDTHS[columns - 1]
         panel_size = self._estimate_panel_size(width / font_inches, rows, columns)
+        self.has_long_claims = any(
+            len(self._make_claim_lines(panel, panel_size[0])) > MAX_CLAIM_LINES
+            for panel in self.grid.values()
+        )
         title_lines = bool(self.layout.col) + any(panel.part for panel in self.grid.values())
         height = font_inches * rows * (panel_size[1] + 3.6 + 1.6 * title_lines)
         for row in range(rows):

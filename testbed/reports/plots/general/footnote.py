@@ -37,7 +37,7 @@ class Footnote:
         cell_rows = self._list_rows(self.plot.layout.y[0])
         run_counts = [*map(figures.count_valid_runs, cell_rows)]
         has_bars = any(point.mean.low < point.mean.high for point in self.plot.points.values())
-        sentences = [self._describe_sample(cell_rows, has_bars)]
+        sentences = [*self._describe_verdicts(), self._describe_sample(cell_rows, has_bars)]
         if len({figures.is_saturated([cell.row]) for cell in self.plot.cells if cell.metrics}) > 1:
             sentences.append("The load is averaged over the measured rounds.")
         if has_bars:
@@ -52,7 +52,7 @@ class Footnote:
             )
         sentences += [*self._explain_layout(), *self.plot.axis_notes]
         sentences += [
-            *self._describe_other_claims(),
+            *self._explain_threshold_marks(),
             note,
             labels.describe_conditions(self.plot.cells, self.plot.layout),
         ]
@@ -181,12 +181,15 @@ class Footnote:
         if self.plot.claimed_growth:
             yield growth_lines.FOOTNOTE
 
-    def _describe_other_claims(self) -> Iterator[str]:
-        """Yields a sentence on the cheapest cell, on percentiles, and on claims without a panel."""
+    def _explain_threshold_marks(self) -> Iterator[str]:
+        """Yields a sentence on the cheapest cell, and one on percentiles."""
         marked = (point.cell for point in self.plot.points.values() if math.isfinite(point.value))
         yield from (f"Framed: {cell.cheapest}." for cell in marked if cell.cheapest)
         if self.plot.percentiles:
             yield "A threshold on a percentile holds only if enough runs confirm it."
+
+    def _describe_verdicts(self) -> Iterator[str]:
+        """Yields a sentence on each claim that is not written above a panel."""
         shown = {
             claim for panel in self.plot.grid.values() for claim in self.plot.list_claims(panel)
         }

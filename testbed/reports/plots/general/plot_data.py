@@ -70,6 +70,8 @@ class PlotData:
     """The number of labels such as "59 of 60" for which there was no room."""
     axis_notes: dict[str, None] = field(default_factory=dict)
     """Sentences for the footnote about the user's scales and axis labels, as an ordered set."""
+    has_long_claims: bool = field(default=False, init=False)
+    """Whether the claims are too long to stand above the panels."""
 
     @property
     def is_dot_plot(self) -> bool:
@@ -168,7 +170,8 @@ class PlotData:
         return [cell for cell in panel.cells if cell in in_part]
 
     def list_claims(self, panel: Panel) -> list[Claim]:
-        return find_claims(panel.metric, panel.cells)
+        """Returns the claims that are written above a panel."""
+        return [] if self.has_long_claims else find_claims(panel.metric, panel.cells)
 
     def list_bound_limits(self, metric: str) -> list[float]:
         limits: list[float] = []

@@ -154,3 +154,13 @@ def test_a_limit_is_drawn_only_where_it_applies_and_a_formula_as_a_curve(tmp_pat
         lines = [line.get_xydata().tolist() for line in axes.lines if line.get_gid() == "bound"]
         assert lines == [curve]
         assert not read_heights(axes, "cheapest"), "the sizes have different thresholds"
+
+
+@pytest.mark.long
+def test_long_verdicts_begin_the_footnote_and_unequal_limits_have_no_cheapest_cell(bounded) -> None:
+    claims = [f"median traffic <= {limit}" for limit in ("(k_counter + 1)", 20, 30)]
+    figure = bounded.expect(claims).plot(y="traffic")
+    (axes,) = figure.axes
+    assert not read_claims(axes) and not read_heights(axes, "cheapest")
+    footnote = " ".join(figure.get_supxlabel().split())
+    assert footnote.partition("Means of")[0].count("messages per host") >= 3
