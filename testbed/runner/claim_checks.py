@@ -72,6 +72,7 @@ def check_claims(
         baselines = [cell for cell in all_cells if cell_choice.is_baseline(bound, cell)]
         cells = [*tested, *baselines]
         notices += _describe_missing_metric(bound, cells)
+        notices += _describe_small_sizes(bound, tested, trials[0].fixed_size_topologies)
         if bound.baseline and depends_on_stopping(bound.metric):
             notices += _describe_endless_baseline(bound, trials, planned, verb, arguments)
         if (needed := count_needed_runs(bound)) <= _count_fewest_runs(cells):
@@ -287,6 +288,20 @@ def _check_sizes(
                 f"{bound}: {lack}, but {own[0].protocol} has only "
                 f"{spelling.join_words(map(str, sizes))} hosts; "
                 f"use {_advise_sizes(bound, own, fixed_size)}"
+            )
+
+
+def _describe_small_sizes(
+    bound: Bound, cells: Sequence[Conditions], fixed_size: Collection[str]
+) -> Iterator[str]:
+    """Yields a notice if the networks are too small to confirm logarithmic growth."""
+    if bound.grows != growth_laws.LOG:
+        return
+    for own in group_by(cells, lambda cell: cell.protocol):
+        if max(cell.nodes for cell in own) < growth_laws.MIN_LOG_HOSTS:
+            yield (
+                f"with fewer than {growth_laws.MIN_LOG_HOSTS:,} hosts, {bound} can hold only if "
+                f"the mean is constant; use {_advise_sizes(bound, own, fixed_size)}"
             )
 
 

@@ -45,7 +45,7 @@ def _make_experiment_file_page() -> str:
     bound = [
         (f"`{name}`", about)
         for name, _, _, about in interfaces.list_fields(Bound)
-        if name != "formula"
+        if name not in ("formula", "per_run")
     ]
     header = format_header(
         "The experiment file", "testbed/experiment/settings.py and its neighbours"

@@ -181,16 +181,14 @@ def _describe_cell(
 def _describe_refutation(
     means: growth_tests.Means, decision: growth_tests.Decision, problems: Sequence[str]
 ) -> str:
-    """Names the slowest growth rate that holds in place of a refuted one, or says that none is
-    shown to. If the next slower growth rate is open, it is named too, because it may be the true
-    one."""
+    """Names the slowest growth rate that holds in place of a refuted one, but only if the next
+    slower rate is refuted too. Otherwise that one may be the true rate."""
     slowest = growth_tests.find_slowest(means) if decision.word == growth_tests.REFUTED else ""
-    if problems or not slowest:
-        return "no other growth rate was confirmed"
-    slower = growth_laws.LAWS[max(growth_laws.LAWS.index(slowest) - 1, 0)]
-    if growth_tests.judge(means, slower).word == growth_tests.OPEN:
-        return f"{slowest} holds, and {slower} is open"
-    return f"{slowest} holds"
+    if slowest and not problems:
+        slower = growth_laws.LAWS[max(growth_laws.LAWS.index(slowest) - 1, 0)]
+        if growth_tests.judge(means, slower).word != growth_tests.OPEN:
+            return f"{slowest} holds"
+    return "it grows faster"
 
 
 def _format_end_means(figure: figures.Figure, rows: Sequence[Row]) -> str:

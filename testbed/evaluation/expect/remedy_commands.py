@@ -4,10 +4,12 @@ import os
 import shlex
 import warnings
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from testbed import spelling
+from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.evaluation.expect.remedy_text import (
     describe_remedy,
     has_size_in_parameters,
@@ -15,10 +17,12 @@ from testbed.evaluation.expect.remedy_text import (
 )
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect import claim_parser
-from testbed.experiment.expect.bound import read_bounds
+from testbed.experiment.expect.bound import Bound, count_needed_runs, read_bounds
+from testbed.experiment.expect.metric_traits import fit_metric
 from testbed.experiment.sources import FOLDER, PLACEHOLDER, has_digest
 from testbed.records import origin
 from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.claim_standing import IS_OPEN, Standing
 
 _OF_SATURATED_RUNS = ("kind", "sources", "rounds", "warmup_rounds")
 
@@ -47,6 +51,39 @@ def write_command(
         return describe_remedy(change, rows)
     command = f"{change.action}: {shlex.join(['testbed', verb, name, *options])}"
     return spelling.choose_spelling(command, describe_remedy(change, rows))
+
+
+def write_validation(run_dir: Path, manifest: Mapping[str, Any], standing: Standing) -> str:
+    """Returns the validation that decides a built-in claim for the user's protocol, under the
+    result's conditions. It is "" unless the claim is open only for lack of runs, which a
+    validation adds."""
+    steps = manifest.get("arguments", ())
+    if standing.word != IS_OPEN or standing.claim is None or not (standing.own and steps):
+        return ""
+    if standing.fails_a_check or any(row.blocked for row in standing.failed):
+        return ""
+    subjects = standing.claim.protocols.get(steps[0]["name"], ())
+    protocols = _collect_arguments(steps, "protocols")
+    files = [each for each in protocols if each.endswith(f"/{standing.own}.py")]
+    if len(subjects) != 1 or not files or not _fits_one_command(steps, ()):
+        return ""
+    path = _resolve_placeholder(files[0], run_dir, manifest)
+    settings = []
+    for setting in _collect_arguments(steps, "settings"):
+        if setting.partition("=")[0].removeprefix("run.") not in ("repeats", "rounds"):
+            settings.append(_resolve_placeholder(setting, run_dir, manifest))
+    is_simulated = manifest["evidence"] != "emulated"
+    words = ["testbed", "validate", standing.id, "--quick", "--replace", f"{subjects[0]}={path}"]
+    keywords: dict[str, Any] = {"variant": "quick", "replace": {subjects[0]: path}}
+    if is_simulated:
+        words.append("--simulate")
+        keywords["simulate"] = True
+    for setting in settings:
+        words += ["--set", setting]
+        keywords["settings"] = settings
+    arguments = ", ".join(f"{name}={value!r}" for name, value in keywords.items())
+    call = f"testbed.validate({standing.id!r}, {arguments})"
+    return f"To decide {standing.id}: {spelling.choose_spelling(shlex.join(words), call)}"
 
 
 def _write_extension(
@@ -81,6 +118,8 @@ def _list_new_options(
     words = _repeat_options(run_dir, manifest, change, settings)
     words += [word for claim in dict.fromkeys(claims) for word in ("--expect", claim)]
     repeats = max(step["repeats"] or 0 for step in steps)
+    if repeats and change.replaces:
+        repeats = max(repeats, *map(count_needed_runs, _parse_claim(change.claim, manifest)))
     if repeats and not change.experiment:
         settings.setdefault("repeats", repeats)
     if change.replaces:  # the new claim was chosen to suit these runs
@@ -126,8 +165,15 @@ def _repeat_options(
 
 def _states_bound(text: str, name: str, manifest: Mapping[str, Any]) -> bool:
     """Returns whether a claim that the user typed contains the bound of that name."""
+    return name in map(str, _parse_claim(text, manifest))
+
+
+def _parse_claim(text: str, manifest: Mapping[str, Any]) -> list[Bound]:
+    """Returns the bounds of a typed claim, with the metrics that the experiment uses for them."""
     with warnings.catch_warnings(action="ignore"):  # the command has given them
-        return name in map(str, claim_parser.parse(text, read_bounds(manifest)))
+        bounds = claim_parser.parse(text, read_bounds(manifest))
+    kinds = {parse_conditions(cell).run.kind for cell in manifest["experiment"]["cells"]}
+    return [replace(bound, metric=fit_metric(bound.metric, kinds)) for bound in bounds]
 
 
 def _collect_arguments(steps: Sequence[Mapping[str, Any]], key: str) -> list[str]:

@@ -17,7 +17,7 @@ OF_MEAN = (
     *("between_groups_packets_per_round", "between_groups_packets_per_multicast"),
     *("between_groups_mbit_per_second", "between_groups_bytes_per_second"),
 )
-"""Metrics whose bounds are for the mean of all runs, because routers cannot tell runs apart."""
+"""The routers' counts, whose bounds are for the mean of all runs unless they name a `share`."""
 WITH_HOSTS = ("seconds_to_reach", "rounds_to_reach")
 """Metrics whose bounds name a share of the hosts."""
 DEFAULT_HOSTS = 0.999
@@ -26,7 +26,7 @@ QUOTED_VALUE = r"""= ?(?:'[^']*'|"[^"]*")"""
 """The pattern of a quoted value in `Bound.cells`, which may contain commas and parentheses."""
 _ALPHA = 0.05
 """The error rate of a verdict."""
-_LATER_FIELDS = ("grows", "strict", "cells", "baseline", "mean", "formula")
+_LATER_FIELDS = ("grows", "strict", "cells", "baseline", "mean", "formula", "per_run")
 """They are stored only if they are set, so that a bound equals that of an older manifest."""
 _RELATIONS = {"at least": ">=", "over": ">", "at most": "<=", "under": "<"}
 
@@ -61,11 +61,13 @@ class Bound:
     formula: str = ""
     """The formula that was given as the only limit. `least` or `most` is then its value for one
     cell, or 0 in a claim that is not yet applied to a cell; see `set_limit`."""
+    per_run: bool = False
+    """Whether a bound on a metric in `OF_MEAN` names a `share`, and so limits single runs."""
 
     @property
     def of_mean(self) -> bool:
         """Whether the bound applies to the mean of all runs, and so has no `share`."""
-        is_of_all_runs = self.metric in OF_MEAN or self.metric in PERCENTILES
+        is_of_all_runs = (self.metric in OF_MEAN and not self.per_run) or self.metric in PERCENTILES
         return self.mean or is_of_all_runs or bool(self.grows or self.baseline)
 
     def keeps(self, value: float) -> bool:
@@ -78,7 +80,8 @@ class Bound:
 
     def __str__(self) -> str:
         limits = f"= {self.grows}" if self.grows else self.limits
-        return f"{_format_subject(self)} {limits}{_format_baseline(self)}"
+        scope = " in single runs" if self.per_run else ""
+        return f"{_format_subject(self)} {limits}{_format_baseline(self)}{scope}"
 
     @property
     def limits(self) -> str:
@@ -125,6 +128,12 @@ def count_needed_runs(bound: Bound) -> int:
     return 0 if bound.of_mean else math.ceil(math.log(_ALPHA) / math.log(bound.share))
 
 
+def can_limit_single_runs(metric: str) -> bool:
+    """Returns whether a bound on this metric of `OF_MEAN` may name a `share`. The busiest router or
+    link is chosen from all runs together."""
+    return metric in OF_MEAN and not metric.startswith("busiest_")
+
+
 def format_expect_argument(bound: Bound) -> str:
     """Returns the claim as `--expect` takes it. A file's bound with two limits becomes two claims,
     joined by "and"."""
@@ -139,14 +148,11 @@ def _format_inequality(bound: Bound, word: str, limit: float) -> str:
         text += f"({bound.formula})"
     else:
         text += bound.formula or _format_number(limit)
-    share = (
-        ""
-        if bound.share == SHARE or bound.of_mean
-        else f" in {100 * bound.share:.10g}% of the runs"
-    )
     if bound.baseline:
         text = (text + _format_baseline(bound)).replace(" 1 * ", " ")
-    return text + share
+    if bound.per_run or not (bound.share == SHARE or bound.of_mean):
+        text += f" in {100 * bound.share:.10g}% of the runs"
+    return text
 
 
 def to_fields(bound: Bound) -> dict[str, Any]:

@@ -27,7 +27,7 @@ from testbed.experiment.expect import (
     parser_hints,
     unit_conversion,
 )
-from testbed.experiment.expect.bound import QUOTED_VALUE, WITH_HOSTS, Bound
+from testbed.experiment.expect.bound import QUOTED_VALUE, WITH_HOSTS, Bound, can_limit_single_runs
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.experiment.expect.metric_words import split_words
 
@@ -140,8 +140,10 @@ def _read_statistic(claim: _Claim, statistic: str, fields: dict[str, Any]) -> di
     if statistic == "mean":
         return {"mean": True}
     is_load = metric_names.read_declarations()[claim.metric]["of"] == "batch"
-    if is_load or fields.keys() & {"grows", "baseline"}:
-        claim.refuse('loads, comparisons and growth rates have no median; write "mean" instead')
+    if is_load and not can_limit_single_runs(claim.metric):
+        claim.refuse('this load has no median; write "mean" instead')
+    if fields.keys() & {"grows", "baseline"}:
+        claim.refuse('comparisons and growth rates have no median; write "mean" instead')
     return {"share": 0.5}
 
 

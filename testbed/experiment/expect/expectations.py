@@ -6,7 +6,7 @@ meet.
     seconds_to_reach = { hosts = 0.999, most = 1 }       # 99.9% of the hosts within 1 s
     false_convictions = { most = 0, share = 0.99 }
     t_last = { most = 5, mean = true }                   # the mean of the runs
-    busiest_link_packets_per_round = { most = 20 }       # a load is always a mean
+    busiest_link_packets_per_round = { most = 20 }       # a load is a mean by default
     residue = { most = "1/N^2" }                         # each cell has its own limit
     rounds_to_all = { grows = "O(log N)" }               # the mean, over the sizes
     traffic = { most = 0.7, baseline = "push" }          # the mean, against that of push
@@ -24,7 +24,13 @@ from typing import Any
 from agents.options import suggest_names
 from testbed.errors import UsageError
 from testbed.experiment.expect import formulas, growth_laws, metric_names
-from testbed.experiment.expect.bound import OF_MEAN, WITH_HOSTS, Bound, list_limits
+from testbed.experiment.expect.bound import (
+    OF_MEAN,
+    WITH_HOSTS,
+    Bound,
+    can_limit_single_runs,
+    list_limits,
+)
 from testbed.experiment.expect.metric_traits import PERCENTILES
 
 EXAMPLE = "{ most = 10 }"
@@ -69,7 +75,7 @@ def _read_entry(place: str, metric: str, fields: Any) -> Iterator[Bound]:
         key: float(x) if float in _TYPES[key][0] else x for key, x in fields.items()
     }
     law = growth_laws.read(str(values.pop("grows")), place) if "grows" in values else ""
-    bound = Bound(metric, **values)
+    bound = Bound(metric, **values, per_run="share" in values and can_limit_single_runs(metric))
     if replace(bound, mean=False).of_mean:
         if values.get("mean") is False:
             raise UsageError(f"{place}: this claim is always about the mean; remove the key mean")
@@ -142,7 +148,7 @@ def _check_percentile(place: str, fields: Mapping[str, Any]) -> None:
 def _check_limits(place: str, bound: Bound, *, has_number: bool, has_share: bool) -> None:
     metric = bound.metric
     is_load = metric_names.read_declarations()[metric]["of"] != "run"
-    if has_number and is_load and not bound.of_mean:
+    if has_number and is_load and not (bound.of_mean or bound.per_run):
         raise UsageError(
             f"{place}: this load cannot be bounded for individual runs; bound its mean, or choose "
             f"one of {', '.join(OF_MEAN)}"

@@ -11,6 +11,7 @@ from rich.box import SIMPLE_HEAD
 from rich.table import Table
 
 from testbed.claims import registry
+from testbed.evaluation.expect import remedy_commands
 from testbed.evaluation.expect.user_claims import is_series_verdict
 from testbed.evaluation.rows import row_settings
 from testbed.evaluation.rows.cell_row import Row
@@ -218,6 +219,8 @@ class Outcome:
         claim_lines = [*verdict_lines.describe_claims(verdicts, needs_decision=is_variation)]
         for line in claim_lines:
             console.say(line.text, style=line.style, indent=line.indent)
+        for command in self._list_validations(verdicts if claim_lines else ()):
+            console.unbroken(" " * verdict_lines.INDENT + command)
         self._show_changed_settings(console)
         # Without a verdict, new configurations change no error rate that the screen relies on.
         has_verdict = self.bounds or claim_lines
@@ -231,6 +234,12 @@ class Outcome:
         if self.plots:
             console.unbroken(f"plots:   {next(iter(self.plots.values()))}")
         console.unbroken(f"results: {self.run_dir}")
+
+    def _list_validations(self, verdicts: Sequence[Verdict]) -> Iterator[str]:
+        """Yields the commands that decide the open built-in claims on the user's protocol."""
+        for standing in registry.standings([row for row in verdicts if row.own]):
+            if command := remedy_commands.write_validation(self.run_dir, self._manifest, standing):
+                yield command
 
     def _show_changed_settings(self, console: Terminal) -> None:
         rows = None if self.brief else self.summary
@@ -252,6 +261,8 @@ class Outcome:
             console.say(text)
         for line in () if self.brief else validation_screen.describe_judged_claims(shown_rows):
             console.say(line.text, style=line.style, indent=line.indent)
+        for command in self._list_validations(() if self.brief else shown_rows):
+            console.unbroken(command)
         for text in validation_screen.describe_unmet_assumptions(shown_rows):
             console.say(text)
 

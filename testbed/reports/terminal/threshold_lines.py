@@ -53,9 +53,7 @@ def make_lines(summary: BoundSummary, max_lines: int | None) -> list[VerdictLine
             factor, unit = _choose_scale(cell.entry["metric"])
             cap = figures.number(factor * cell.entry["cap"], 3)
             notes.insert(0, f"tested with a cap of {cap}{unit} per run")
-        parts = dict.fromkeys(
-            [_describe_limit(cell), _describe_figure(cell), *_list_reasons(cell), *notes]
-        )
+        parts = dict.fromkeys([_describe_result(cell), *_list_reasons(cell), *notes])
         text = "; ".join(filter(None, parts))
         lines.append(VerdictLine(cell.name, cell.word, text, _name_conditions(cell, differing)))
     if max_lines is None or len(lines) <= max_lines:
@@ -119,12 +117,18 @@ def _name_conditions(cell: CellVerdict, differing: Iterable[str]) -> str:
     return ", ".join(words)
 
 
-def _describe_limit(cell: CellVerdict) -> str:
-    """Returns the value that the claim's formula has in this configuration; "" without one."""
+def _describe_result(cell: CellVerdict) -> str:
+    """Returns the tested figure. If the claim has a formula, it adds this configuration's limit."""
+    figure = _describe_figure(cell)
     if "limit" not in cell.entry:
-        return ""
+        return figure
     factor, unit = _choose_scale(cell.entry["metric"])
-    return f"limit {figures.number(factor * cell.entry['limit'], 4)}{unit}"
+    limit = f"limit {figures.number(factor * cell.entry['limit'], 4)}{unit}"
+    if not figure:
+        return limit
+    if cell.entry["share"]:
+        return f"{limit}, {figure}"
+    return f"measured {figure}, {limit}" if figure[0].isdigit() else f"{figure}, {limit}"
 
 
 def _describe_figure(cell: CellVerdict) -> str:
@@ -182,7 +186,7 @@ def _describe_mean(cell: CellVerdict, row: Row) -> str:
     if not any(mean.low < x < mean.high for x in (bound.least, bound.most) if x is not None):
         return text
     if cell.entry["verdict"] == INCONCLUSIVE:
-        return f"{text}, which includes the limit"
+        return text if bound.formula else f"{text}, which includes the limit"
     return f"{text}, by a one-sided test"  # which can be narrower than this interval
 
 

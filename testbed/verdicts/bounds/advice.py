@@ -10,8 +10,14 @@ from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import cell_conditions, fault_draws, outcomes
 from testbed.analysis.queries.conditions import Conditions
-from testbed.analysis.stats.estimates import Interval, Proportion
-from testbed.experiment.expect.bound import Bound, count_needed_runs
+from testbed.analysis.stats.estimates import Floats, Interval, Proportion
+from testbed.experiment.expect.bound import (
+    Bound,
+    can_limit_single_runs,
+    count_needed_runs,
+    format_expect_argument,
+)
+from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
 from testbed.verdicts import more_runs_advice
 from testbed.verdicts.bounds.flaws import Flaw
@@ -120,6 +126,20 @@ def advise_on_mean(
     reason = f"{sample} cannot {goal}; about {enough} would"
     finding = replace(finding, doubts=(reason,), needed_runs=total["repeats"])
     return finding, change if change.settings["repeats"] <= _MAX_ADVISED_RUNS_FOR_MEAN else None
+
+
+def explain_tie(bound: Bound, samples: Floats) -> Flaw:
+    """Returns why no number of runs can decide a mean that equals its limit. If every sample meets
+    the limit, the remedy is the same limit on single runs."""
+    if bound.metric in PERCENTILES:
+        return Flaw("no number of runs can decide this tie; claim another limit or percentile")
+    per_run = can_limit_single_runs(bound.metric)
+    has_run_values = per_run or metrics.load(bound.metric).OF == "run"
+    if not (has_run_values and all(map(bound.keeps, samples))):
+        return Flaw("the mean is too close to the limit to decide; claim a looser limit")
+    claim = format_expect_argument(replace(bound, mean=False, per_run=per_run))
+    change = Change("Limit single runs", {}, claim=claim, replaces=str(bound))
+    return Flaw("no number of runs can confirm a mean at its limit", remedy=change)
 
 
 def _name_rare_run(bound: Bound) -> str:

@@ -12,7 +12,7 @@ from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import cell_choice, cell_conditions, spread, streams
 from testbed.analysis.queries.conditions import Conditions
-from testbed.experiment.expect.bound import Bound, format_expect_argument
+from testbed.experiment.expect.bound import SHARE, Bound, format_expect_argument
 from testbed.experiment.expect.formulas import FormulaError
 from testbed.experiment.expect.metric_traits import CORE_TOTALS
 from testbed.experiment.expect.round_length import depends_on_round
@@ -73,7 +73,11 @@ def find_obstacle(bound: Bound, tables: RunTables, index: int) -> Flaw | None:
     if obstacle or metrics.load(bound.metric).OF != "batch":
         return obstacle
     batches = metrics.per_batch(tables)
-    return _explain_missing_rate(bound, cell, batches[batches["cell"] == index])
+    batches = batches[batches["cell"] == index]
+    if bound.per_run and (batches["runs"] > 1).any():
+        change = Change("Run them sequentially", {"concurrent": 1})
+        return Flaw("the routers counted several runs together", remedy=change)
+    return _explain_missing_rate(bound, cell, batches)
 
 
 def _check_round_length(metric: str, cell: Conditions) -> Flaw | None:
@@ -115,6 +119,11 @@ def find_missing_metric(bound: Bound, cell: Conditions) -> Flaw | None:
         settings = {} if needs_spread else {"kind": "stream"}
         change = Change("Measure the spread", settings, "latency", format_expect_argument(bound))
         return Flaw(f"{reason}, because they measure only the load", remedy=change)
+    if bound.per_run and (cell.is_program or kind == "saturated"):
+        claim = format_expect_argument(replace(bound, per_run=False, share=SHARE))
+        change = Change("Test the mean", {}, claim=claim, replaces=str(bound))
+        load = "a program's load" if cell.is_program else "a saturated load"
+        return Flaw(f"{load} is measured only as a mean over the runs", remedy=change)
     if kind == "saturated" and bound.metric == "core_crossings_per_round":
         change = change_metric(
             "Test the load counted by the routers", bound, "core_packets_per_round"

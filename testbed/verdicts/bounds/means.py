@@ -219,7 +219,8 @@ def evaluate_values(
         return finding, None
     needed = advice.SAFETY_FACTOR_FOR_MEAN * min(support.needed_samples, refutation.needed_samples)
     if needed > _MAX_RUNS:
-        return replace(finding, doubts=(_explain_tie(bound, highest),)), None
+        tie = advice.explain_tie(bound, highest)
+        return replace(finding, doubts=(tie.reason,)), tie.remedy
     return advice.advise_on_mean(finding, bound, cell, values, len(highest), needed)
 
 
@@ -261,14 +262,6 @@ def _apply_betting_test(values: Floats, limit: float, worst: float, tests: int) 
     rate is divided among this number of `tests`."""
     p = min(1.0, tests * betting.compute_p(values, limit, worst))
     return _TestResult(p, betting.estimate_runs(values, limit, worst, ALPHA / tests))
-
-
-def _explain_tie(bound: Bound, samples: Floats) -> str:
-    if bound.metric in PERCENTILES:
-        return "no number of runs can decide this tie; claim another limit or percentile"
-    if all(map(bound.keeps, samples)):
-        return 'no number of runs can confirm a mean at its limit; omit "mean" to limit single runs'
-    return "the mean is too close to the limit to decide; claim a looser limit"
 
 
 def suggest_median(bound: Bound, cell: Arm, tables: RunTables) -> tuple[str, ...]:

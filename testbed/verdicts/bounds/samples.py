@@ -11,6 +11,7 @@ from dataclasses import replace
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import cell_choice
+from testbed.analysis.queries.load import single_runs
 from testbed.experiment.expect.bound import Bound
 from testbed.records.tables import RunTables
 from testbed.verdicts.bounds import cell_obstacles
@@ -39,8 +40,18 @@ def select_samples(bound: Bound, cells: Sequence[Arm], tables: RunTables) -> dic
     samples = {}
     for cell in cells:
         for sample in _split_by_kind(bound, cell, tables):
-            samples[get_cell_index(sample)] = sample
+            samples[get_cell_index(sample)] = (
+                _add_load(sample, bound.metric, tables) if bound.per_run else sample
+            )
     return samples
+
+
+def _add_load(sample: Arm, metric: str, tables: RunTables) -> Arm:
+    """Returns the sample with a column for a load. Only runs that the routers counted alone have a
+    value."""
+    batches = metrics.per_batch(tables).reindex(columns=["first_run", metric])
+    by_run = batches[single_runs.is_counted_alone(tables)].groupby("first_run")[metric].mean()
+    return replace(sample, rows=sample.rows.assign(**{metric: sample.rows["run"].map(by_run)}))
 
 
 def _split_by_kind(bound: Bound, arm: Arm, tables: RunTables) -> list[Arm]:

@@ -104,7 +104,7 @@ def test_a_claim_is_parsed_and_survives_a_suggested_command(text, bound):
         "median traffic <= 5 in 90% of the runs": "not both",
         "median traffic <= push": "have no median",
         "median traffic = O(N)": "have no median",
-        "median core_packets_per_round <= 5": "have no median",
+        "median busiest_link_packets_per_round <= 5": "has no median",
         "traffic <= median traffic(push)": "the same metric",
         "mean rounds_to_all <= 5 s": 'write "mean seconds_to_all <= 5 s"',
         "traffic = O(log(log(N)))": "claim O(log N)",

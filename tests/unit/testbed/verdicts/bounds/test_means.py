@@ -93,8 +93,8 @@ def test_the_advised_runs_decide_an_open_claim(claim, values, word, goal):
 @pytest.mark.parametrize(
     ("claim", "values", "reason"),
     [
-        ("mean residue = 0", [0.0] * 6, 'omit "mean"'),
-        ("mean traffic <= 5", [5.0] * 6, 'omit "mean"'),
+        ("mean residue = 0", [0.0] * 6, "a mean at its limit"),
+        ("mean traffic <= 5", [5.0] * 6, "a mean at its limit"),
         ("mean traffic <= 5", [4.0, 6.0] * 3, "claim a looser limit"),
         ("mean traffic <= 9", [4.0, math.inf] * 3, "ended too early"),
     ],
