@@ -34,12 +34,13 @@ class ChildProcess[T]:
         """Forks a process that runs `task`, at the lowest priority if `idle`. Raises `OSError` if
         the machine allows no further process."""
         self._status: int | None = None
-        _flush_streams()  # or both processes would print the buffered text
+        _flush_streams()  # otherwise both processes would print the buffered text
         parent, (read, write) = os.getpid(), os.pipe()
         self._pipe = open(read, "rb")
         self._pid = 0
         try:
-            # Python warns if a process with threads forks. Those of Arrow and OpenBLAS are safe.
+            # Python warns if a process with threads forks. The threads of the libraries Arrow and
+            # OpenBLAS are safe to fork with.
             quiet = warnings.catch_warnings(action="ignore", category=DeprecationWarning)
             with _defer_signals(), quiet:
                 self._pid = os.fork()
@@ -90,7 +91,7 @@ class ChildProcess[T]:
                 if overdue:
                     os.kill(self._pid, signal.SIGKILL)
                 ended, status = os.waitpid(self._pid, 0 if overdue else os.WNOHANG)
-            except ProcessLookupError, ChildProcessError:  # the program ignores SIGCHLD
+            except ProcessLookupError, ChildProcessError:  # already reaped: SIGCHLD is ignored
                 ended, status = self._pid, 0
             if ended:
                 self._status = os.waitstatus_to_exitcode(status)
@@ -102,7 +103,7 @@ class ChildProcess[T]:
 
 @contextmanager
 def _defer_signals() -> Iterator[None]:
-    """Defers SIGINT, SIGTERM and SIGHUP until the end of this context, which is for a fork. Python
+    """Defers SIGINT, SIGTERM and SIGHUP until the end of this context. Use it around a fork. Python
     ignores an exception in a function of `os.register_at_fork`, so Ctrl-C would be lost there.
     Blocking the signals is not enough: another thread would receive them."""
     parent, received, handlers = os.getpid(), [], {}

@@ -12,7 +12,8 @@ never advance its time: a timer keeps rescheduling itself in the past, or two no
 other without delay."""
 
 MIN_EVENT_LIMIT = 100_000
-"""The smallest limit on the events at one instant in emulation. They take a few seconds."""
+"""The smallest limit on the events at one instant in emulation. Handling this many takes a few
+seconds."""
 
 _STORM_PACKETS = 10_000
 """A protocol without rounds and timers counts as a broadcast storm if it has this many packets in
@@ -21,8 +22,8 @@ duplicates."""
 
 
 def max_events(nodes: int) -> int:
-    """Returns the maximum number of events at one instant of a simulated run. The 1,000 added nodes
-    give small groups a margin."""
+    """Returns the maximum number of events at one instant of a simulated run. It counts 1,000 more
+    nodes than there are, so that the limit is not too tight for a small group."""
     return EVENTS_PER_NODE * (nodes + 1000)
 
 

@@ -3,8 +3,8 @@
     python -I -S -B agents/runtime/launcher.py FOLDER MODULE [ARGUMENT...]
 
 Without site-packages and the user's settings, a process needs 10 MB and starts in 50 ms. But the
-project is not on its path, so FOLDER names the directory that contains the module's top-level
-package.
+project is then not in `sys.path`, so FOLDER names the directory that contains the module's
+top-level package.
 """
 
 import os

@@ -39,8 +39,8 @@ RETRY_NS = 1_000_000
 _SEND, _RECEIVE = Event.send, Event.receive
 
 NO_RUN = 0xFFFFFFFF
-"""The run number in the trace records of single pieces. The check of packet conservation counts
-these records, but the result tables omit them."""
+"""The run number in the trace records of single pieces. The check that every sent packet was either
+received or dropped counts these records, but the result tables omit them."""
 
 
 def record_read(trace: Trace, now_ns: int) -> None:
@@ -64,7 +64,9 @@ class OutgoingMessage:
             self._header = _replace_version(self._header, PIECE if self.count > 1 else PADDED)
 
     def datagram(self, number: int, waited_ns: int) -> bytes:
-        """Returns the message's next datagram, which is the piece at `index`."""
+        """Returns the message's next datagram, which is the piece at `index`. `number` is the
+        message's sequence number at its sender, and `waited_ns` is how long it has waited for the
+        CPU."""
         if self.count == 1:
             return self._header + self._body.ljust(self._body_bytes, b"\0")
         start = self.index * PIECE_BYTES
@@ -78,9 +80,9 @@ class OutgoingMessage:
 class SendQueue:
     """The messages of one node that have not left it yet, in the order in which they were sent.
 
-    Time that a message waits for the CPU counts as lateness, so each piece reports it to the
-    receiver. Time that it waits for space in the socket does not, because the link's rate causes
-    it.
+    The time that a message waits for the CPU is an error of the emulation (lateness), so each piece
+    reports it to the receiver. Time that it waits for space in the socket does not, because the
+    link's rate causes it.
     """
 
     def __init__(self) -> None:
@@ -152,6 +154,7 @@ class Reassembly:
         ):
             return Reason.corrupt
         _, index, count, waited_ms = PIECE_HEADER.unpack_from(datagram, HEADER_BYTES)
+        # The header and the message's number identify the message.
         key = datagram[: HEADER_BYTES + 2]
         message = self._messages.get(key)
         if message is None:

@@ -1,5 +1,4 @@
-"""Stores the values of protocols in a file, one JSON line each, so that they survive a crash. They
-survive the death of the agent; each is one line of JSON.
+"""Stores the values of protocols in a file, one JSON line each, so that they survive a crash.
 
     python -m agents.runtime.stable_storage FILE COPY     copies a file without its damaged lines
 
@@ -49,7 +48,8 @@ class StableStorage:
         """The latest values by run. They are read once for all runs: a node that restarts during
         ten runs would otherwise not read its socket for a second."""
         self.torn_bytes = 0
-        """Length of an incomplete last line that was cut off."""
+        """The length of the incomplete last line (a torn write) that was cut off; 0 if there was
+        none."""
 
     def store(self, run: int, key: str, value: bytes) -> None:
         """Stores a value in place of an older one with that key. Raises `OSError` if the disk has

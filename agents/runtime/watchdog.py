@@ -31,7 +31,7 @@ class Hung(BaseException):
 
 class Watchdog:
     """Raises `Hung` in a call of `function` that takes too long. `driver` and `others` are the
-    functions called from there that must not be interrupted."""
+    driver's own functions that `function` calls, which must not be interrupted."""
 
     def __init__(self, function: object, driver: object, *others: object) -> None:
         self._watched_code = getattr(function, "__code__", None)

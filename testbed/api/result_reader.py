@@ -13,9 +13,9 @@ from testbed.summary.conditions import congestion, fault_line
 
 
 def read_result(folder: Path, notes: Sequence[str] = ()) -> Result | Validation | Sweep:
-    """Returns the `Result`, `Validation` or `Sweep` that a folder holds. `notes` come from the
-    call that made the result; without them, notes on its faults and clock are generated. Raises
-    `RunError` if the folder is damaged."""
+    """Returns the `Result`, `Validation` or `Sweep` that a folder holds. `notes` are the remarks to
+    show with it, from the call that made the result. If there are none, remarks on its faults and
+    on its use of virtual time are generated. Raises `RunError` if the folder is damaged."""
 
     if (folder / run_directory.SWEEP).is_file():
         return _read_sweep(folder, notes)
@@ -32,8 +32,10 @@ def read_result(folder: Path, notes: Sequence[str] = ()) -> Result | Validation 
 
 
 def _read_sweep(folder: Path, notes: Sequence[str]) -> Sweep:
+    """Reads a sweep, which runs one *trial* (a whole experiment) for each combination of the swept
+    settings."""
 
-    planned, finished = run_directory.read_trials(folder)
+    planned_count, finished_trials = run_directory.read_trials(folder)
     trials = [
         read_experiment(each.run_dir, tables=each.tables) for each in sweep_trials.load(folder)
     ]
@@ -43,11 +45,15 @@ def _read_sweep(folder: Path, notes: Sequence[str]) -> Sweep:
         *fault_line.describe_runs(tables),
         *congestion.describe_runs(tables),
     ]
-    if len(trials) < planned:
-        notes = (f"unfinished: {len(trials)} of {planned} trials are complete", *notes)
+    if len(trials) < planned_count:
+        notes = (f"unfinished: {len(trials)} of {planned_count} trials are complete", *notes)
     unhealthy = _list_health_problems(each.tables.health for each in trials)
-    return Sweep(folder, [point for point, _ in finished], trials, (*unhealthy, *notes))
+    return Sweep(
+        folder, [swept_values for swept_values, _ in finished_trials], trials, (*unhealthy, *notes)
+    )
 
 
 def _list_health_problems(healths: Iterable[Mapping[str, Any]]) -> list[str]:
+    """Returns the distinct problems in the contents of `health.json` files, which say whether the
+    measurements of a result can be trusted."""
     return [*dict.fromkeys(f"not healthy: {why}" for each in healths for why in each["reasons"])]

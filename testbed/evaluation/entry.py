@@ -19,6 +19,8 @@ from testbed.records.tables import RunTables
 
 
 class SweepTrial(NamedTuple):
+    """One trial of a parameter sweep: the experiment at one combination of the swept settings."""
+
     tables: RunTables
     point: Mapping[str, Any]
     """The value of each swept setting."""
@@ -35,12 +37,13 @@ def evaluate(
     """Summarizes the tables of one run directory or the trials of a sweep, and tests the user's
     claims on them. Only one trial at a time is kept in memory.
 
-    With a `run_dir`, the remedy of an open claim is a command for that directory. If the result
-    `is_stored` there, its verdicts on built-in claims come first. The user's claims are always
-    tested again, because an older version's verdict may be wrong.
+    An open (inconclusive) claim gets a *remedy*: advice on how to decide it. With a `run_dir`, that
+    is a command for that directory. If the result `is_stored` there, its stored verdicts on
+    built-in claims are listed first. The user's claims are always tested again, because an older
+    version's verdict may be wrong.
 
-    A new result has no verdicts on built-in claims yet. They are slow, so the runner calls
-    `run_verdicts.evaluate_built_in_claims` after it has printed the rows.
+    A new result has no verdicts on built-in claims yet. They are slow to compute, so the runner
+    calls `run_verdicts.evaluate_built_in_claims` after it has printed the rows.
     """
     if not isinstance(result, RunTables):
         return _evaluate_sweep(result)
@@ -52,6 +55,7 @@ def evaluate(
     with spelling.in_python() if is_stored and "script" in result.manifest else nullcontext():
         thresholds = user_claims.evaluate_thresholds(result, {})
         verdicts = user_claims.combine_trials([thresholds], rows, (), advise)
+    # Drop the verdicts without runs, unless they name an unmet assumption as the reason.
     verdicts = [verdict for verdict in verdicts if verdict.runs or verdict.assumption]
     if is_stored and run_dir is not None:
         verdicts = [*run_verdicts.read_built_in_verdicts(run_dir, result), *verdicts]

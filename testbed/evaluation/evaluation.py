@@ -16,8 +16,8 @@ from testbed.verdicts.verdict import Verdict
 
 @dataclass(frozen=True)
 class Evaluation:
-    """The rows and verdicts of a result. It needs no tables to compare the rows, so a caller that
-    has kept only the rows and verdicts can make one from them."""
+    """The rows and verdicts of a result. It needs no raw data (`RunTables`) to compare the rows, so
+    a caller that has kept only the rows and verdicts can make one from them."""
 
     rows: list[Row]
     verdicts: Sequence[Verdict] = ()
@@ -26,7 +26,8 @@ class Evaluation:
 
     @cached_property
     def rows_by_kind(self) -> dict[str, Sequence[Row]]:
-        """The rows of each kind of run. Only a script can save several kinds in one result."""
+        """The rows of each kind of run, such as single multicasts, or saturated runs, which measure
+        the load while all hosts gossip. Only a script can save several kinds in one result."""
         return run_kinds.split_for_table(self.rows)
 
     @cached_property

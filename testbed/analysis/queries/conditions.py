@@ -3,6 +3,10 @@
 Claims, plots and summaries read a cell's settings from this record, not from the manifest. It has
 the settings as they were given, and their combined effect: `path_loss`, for example, covers every
 way to configure loss. Runs may be pooled only if their conditions are equal.
+
+A *saturated* run measures the load while all hosts forward the same message from the start. A
+*weather* fault changes the impairments of links over time, according to its `profile`, a table with
+one row per change.
 """
 
 import hashlib
@@ -36,7 +40,8 @@ in it."""
 _ROUND_BASED_PROTOCOLS = ("push", "pull", "push_pull", "topology_aware", "subnet_first", "rumor")
 """Protocols that act once per round and have no timers, so that a round may have any length."""
 ENGINES_WITHOUT_NETWORK = ("rounds", "counts")
-"""The round-based models. They may have too many hosts for a graph of the network to be built."""
+"""The names of the simulator's round-based models, which do not run a protocol's own code. They may
+have too many hosts for a graph of the network to be built."""
 _CHOSEN_CORE_MARKER = ', "core_is_chosen": true'
 """The part of a network's JSON that says that its core was chosen automatically. It is ignored when
 networks are compared."""
@@ -69,9 +74,11 @@ class Conditions:
     engine: str = ""
     """The round-based model that produced the runs; empty if the protocol's own code ran."""
     impairment_rule: int = rule_version.LATEST
-    """The version of the rule that combines several impairments of one link."""
+    """The version of the rule by which several impairments of one link were combined. It changed
+    between releases, so an older result may describe other links with the same settings."""
     has_old_core_rule: bool = False
-    """Whether the result predates 2.0.0, so that a named core also counted local packets."""
+    """Whether the result predates 2.0.0. Core routers that the user had named then also counted
+    local packets as core load."""
     rounds_s: tuple[float, ...] = ()
     """The round lengths that the cell's runs used; empty for an external program without a gossip
     period."""
@@ -82,20 +89,23 @@ class Conditions:
     dead_ratio: float | None = None
     """The setting `dead_ratio`, if given. Unless it is 0, one of `faults` kills the hosts."""
     counting_returns: frozenset[str] | None = None
-    """The routers that counted the packets which they sent back into the core, so that its load
-    includes these packets only once; None means all routers. Older results have no such counts,
-    and neither do the switches of a script's Mininet `Topo`."""
+    """The routers that have a counter for packets which they sent back into the core. Such packets
+    pass the core twice, and the counter lets its load include them only once. None means all
+    routers. Older results have no such counts, and neither do the switches of a script's Mininet
+    `Topo`."""
     timers: tuple[Timer, ...] = ()
     """The protocol's known recurring timers, with the slowest first. Older results have none."""
     early_loads: Sequence[str] = ()
-    """The places ("core", "link" or "router") with extra load while a message spreads, which
-    saturated runs miss. Older results have none."""
+    """The places ("core", "link" or "router") where the protocol causes extra load while a message
+    is still spreading. Saturated runs skip that phase, so they do not measure this load. Older
+    results have none."""
     label: str | float | None = None
     """The name that a script has given to these conditions."""
     is_live: bool = False
     """Whether the runs come from a script or the interactive prompt."""
     result: str = ""
-    """The name or time of the cell's result, if a plot must tell several results apart."""
+    """The name or timestamp of the stored result that contains the cell. It is set only if a plot
+    shows several results."""
     sent_tcp: bool | None = None
     """Whether routers counted TCP packets of an external program; None if they counted nothing."""
 
@@ -132,11 +142,16 @@ class Conditions:
         for name, value in self.options.items():
             values[f"protocol.{name}" if name in reserved_names else name] = value
         for name, value in {**networks.UNIMPAIRED, **self.parameters}.items():
-            if name in run and value == run[name]:  # a saved script repeats these as parameters
+            if (
+                name in run and value == run[name]
+            ):  # a script's results also list these as parameters
                 continue
             is_ambiguous = name in reserved_names or name in self.options
             values[f"topology.{name}" if is_ambiguous else name] = value
-        if "grouping" not in self.parameters:  # use the grouping that such cells were built with
+        if (
+            "grouping" not in self.parameters
+        ):  # older results lack it, so use the default that they had
+            # `grouping` is the topology's rule for grouping hosts into a hierarchy.
             values["grouping"] = "subnets" if self.topology == "fat_tree" else "levels"
         values["network"] = self.network and _make_digest(
             self.network.replace(_CHOSEN_CORE_MARKER, "")
@@ -183,19 +198,21 @@ class Conditions:
 
     @cached_property
     def has_default_warm_up(self) -> bool:
-        """Returns whether the runs are saturated, and `warmup_rounds` equals the default for their
-        network, or that plus the warm-up of a protocol's timer."""
+        """Returns whether the runs are saturated, and `warmup_rounds` has a value that the testbed
+        would choose: the default for their network, possibly plus the rounds that one of the
+        protocol's timers needs to reach a steady state."""
         if self.run.kind != "saturated":
             return False
         default = 1
         if not self._has_plain_links:
             default = steady_state.compute_default_warm_up(self.graph, self.run)
-        for_timers = (timer.warm_up_rounds(self.run.planned_round_s) for timer in self.timers)
-        return self.run.warmup_rounds - default in (0, *for_timers)
+        timer_warm_ups = (timer.warm_up_rounds(self.run.planned_round_s) for timer in self.timers)
+        return self.run.warmup_rounds - default in (0, *timer_warm_ups)
 
     @cached_property
     def is_steady(self) -> bool:
-        """Returns whether short saturated runs are known to have the same load as long ones."""
+        """Returns whether the load is known to be in a steady state, so that short saturated runs
+        measure the same load as long ones."""
         protocol = self.protocol_source or self.protocol
         graph = None if self._has_plain_links else self.graph
         return steady_state.is_steady(protocol, self.options, self.run, graph)
@@ -207,6 +224,7 @@ class Conditions:
 
     @property
     def is_program(self) -> bool:
+        """Returns whether the hosts ran an external program instead of agents."""
         return not self.timing
 
     @property
@@ -230,10 +248,12 @@ class Conditions:
         )
         return bool(
             self.protocol not in _ROUND_BASED_PROTOCOLS
+            # A setting in ms, such as `check_ms`, differs from its default.
             or self.run._waits()
             or self.over_tcp
             or self.run.sending_s()
             or has_timed_fault
+            # `turns` marks a kind of fault that switches on and off periodically.
             or any(fault.record.turns or fault.kind == "leave" for fault in self.faults)
             or impairment_effects.any_has_effect(self.impairments, "delays", "throttles")
         )
@@ -307,6 +327,7 @@ class Conditions:
         subnet_routers = [subnet.router for subnet in graph.subnets]
         if core in subnet_routers or len(subnet_routers) < 2:
             return False
+        # `span` returns the nodes of a subnet.
         first_hosts = [graph.span(subnet.name)[0] for subnet in graph.subnets]
         paths = {
             graph.path(first, first_hosts[index - 1]) for index, first in enumerate(first_hosts)
@@ -381,7 +402,7 @@ class Conditions:
 
     @property
     def queueing_ms(self) -> float:
-        """Returns the time that links with a rate add to a message; 0 if it is not known. In
+        """Returns the delay that rate-limited links add to a message; 0 if it is not known. In
         synchronous rounds, all messages of a round wait together."""
         if (use := self.link_use) is None:
             return 0.0
@@ -403,7 +424,8 @@ class Conditions:
     @property
     def _runs_interfere(self) -> bool:
         """Returns whether concurrent runs on the same links change each other's result, as with
-        large messages or links that keep state."""
+        large messages, or with links on which a packet's fate depends on earlier packets (queues,
+        or loss in bursts)."""
         return (
             self.run.payload_bytes > MAX_SMALL
             or impairment_effects.any_has_effect(self.impairments, *impairment_effects.STATE)
@@ -430,6 +452,7 @@ class Conditions:
         return tuple(
             fault
             for fault in self.faults
+            # `record` describes the kind of fault. One that `lifts` only ends other faults.
             if not fault.record.lifts and (fault.record.of_network or "drop" in fault.record.steps)
             if not _only_delays(fault)
         )

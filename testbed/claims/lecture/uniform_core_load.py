@@ -34,12 +34,14 @@ FORM, CONSTANT = "form", "constant"
 CLAIM = Claim(
     id="C11",
     title="uniform choice puts O(N) load on the core router",
+    # The parts that must hold for the claim as a whole to hold.
     rests_on=(FORM,),
     statement=(
         "If targets are chosen uniformly from the whole group, the number of packets per round "
         "through the core router grows in proportion to N."
     ),
     source='lecture, "Topology-Aware Gossip": core routers face O(N) load',
+    # The claim is tested as the lecture states it.
     relation=Relation(AS_STATED),
     assumptions=(
         "the network has a core of one or more routers",
@@ -53,6 +55,7 @@ CLAIM = Claim(
             summary="uniform choice: O(N)",
             by_size=rules.CORE_BY_SIZE,
             says="the load on the core router grew like N^{}",
+            # The part holds if the measured value lies within this margin.
             margin=Interval(0.9, 1.1),
             reason="growth exponent of core packets per round. Unless the network has two equal "
             "subnets, the range is centred on the exponent that its routes predict. A load of a + "
@@ -64,6 +67,7 @@ CLAIM = Claim(
         ),
         CONSTANT: Part(
             constant=True,
+            # The constant depends on how the protocol chooses its targets.
             set_by_targets=True,
             requires=(predicted_load.HAS_FAN_OUT,),
             margin=Interval(0.97, 1.03),
@@ -88,6 +92,7 @@ CLAIM = Claim(
     family="scaling",
     experiments=("core_load",),
     protocols={"core_load": (PROTOCOL,)},
+    # A validation tests the claim after these fractions of its runs (interim analyses).
     looks=(0.3, 0.6, 1.0),
 )
 
@@ -96,34 +101,38 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     """Returns the measurements for C11, from all saturated runs of push in the tables. `stand_in`
     may map "push" to a user's protocol, which is then tested in its place."""
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
+    # An arm holds the runs of one configuration at all network sizes.
     arms = size_series.join_size_series(select_saturated_arms(tables, protocol))
     findings = CLAIM.each(arms, partial(assess, is_replaced=PROTOCOL in stand_in))
     return findings or CLAIM.not_run(FORM, CONSTANT, because="no saturated run of push")
 
 
 def assess(arm: Arm, *, is_replaced: bool = False) -> list[Finding]:
-    """Returns two findings on the runs of one configuration: how their core load grows with N, and
-    its ratio to the prediction. `is_replaced` means that a user's protocol ran instead of push."""
+    """Returns two findings (measurements, from which verdicts are decided) on the runs of one
+    configuration: how their core load grows with N, and its ratio to the prediction. `is_replaced`
+    means that a user's protocol ran instead of push."""
     predicted = predicted_load.predict_core_load_by_size(arm, UNIFORM)
+    # `blocks` are the reasons why no verdict can be given.
     if problems := predicted_load.list_blocks(arm, predicted):
         return [CLAIM.finding(part, arm, blocks=problems) for part in (FORM, CONSTANT)]
     growth = predicted_load.measured_growth(arm)
-    on_growth = _assess_growth(arm, growth)
-    on_growth = replace(on_growth, shown=predicted_load.describe_core_load(growth))
+    growth_finding = _assess_growth(arm, growth)
+    growth_finding = replace(growth_finding, shown=predicted_load.describe_core_load(growth))
     if is_replaced:
-        on_growth = constant_load.add_growth_test(on_growth, arm, growth_laws.LINEAR)
+        growth_finding = constant_load.add_growth_test(growth_finding, arm, growth_laws.LINEAR)
+    # A series of sizes on the lecture's two equal subnets must have a minimum number of sizes.
     if size_series.is_registered_series(arm) and (problems := size_series.list_size_blocks(arm)):
-        return [on_growth, CLAIM.finding(CONSTANT, arm, blocks=problems)]
+        return [growth_finding, CLAIM.finding(CONSTANT, arm, blocks=problems)]
 
     comparisons, ratios = [], {}
     for nodes, load in growth.means.items():
         comparisons.append(f"N={nodes}: {load.value:.1f}, formula {predicted[nodes]:.1f}")
         if predicted[nodes]:
             ratios[f"N={nodes}"] = load.scaled(1 / predicted[nodes])
-    on_constant = CLAIM.finding(
+    constant_finding = CLAIM.finding(
         CONSTANT,
         arm,
-        summary="the load is as predicted" if on_growth.skipped else "",
+        summary="the load is as predicted" if growth_finding.skipped else "",
         predicted=1.0,
         measured=predicted_load.estimate_ratio_to_prediction(arm, predicted),
         each_size=ratios,
@@ -131,7 +140,7 @@ def assess(arm: Arm, *, is_replaced: bool = False) -> list[Finding]:
         notes=(", ".join(comparisons),),
         details=rules.tabulate_by_size(growth.means),
     )
-    return [on_growth, on_constant]
+    return [growth_finding, constant_finding]
 
 
 def _assess_growth(arm: Arm, growth: Growth) -> Finding:
@@ -140,6 +149,7 @@ def _assess_growth(arm: Arm, growth: Growth) -> Finding:
         return too_few_sizes
     predicted_growth = predicted_load.predicted_growth(arm, UNIFORM)
     predicted = round(predicted_growth.exponent.value, 9)
+    # `law` is the growth rate that fits the loads.
     is_linear = growth.law == LINEAR
     low, high = LINEAR_EXPONENTS
     if not is_linear and not low < predicted_growth.larger_sizes().exponent.value < high:
@@ -165,6 +175,7 @@ def _assess_growth(arm: Arm, growth: Growth) -> Finding:
         measured=measured,
         margin=margin,
         unit=unit,
+        # `doubts` are reasons why the measurement cannot support the claim.
         doubts=(predicted_load.NOT_LINEAR,) if is_unexpectedly_nonlinear else (),
         notes=(", ".join(f"N={n}: {load.value:.1f}" for n, load in growth.means.items()),),
         details=rules.tabulate_by_size(growth.means),

@@ -66,7 +66,8 @@ class AgentControl:
         """`host_names` and `namespaces` give each node's host name and network namespace. This
         object updates the set `ready_nodes` as agents start and die. `on_infection` gets each
         report that a node has received a multicast. `findings` collects the problems that are
-        detected in an external `program`."""
+        detected in an external `program`. `has_skipping_clock` means that the agents run in virtual
+        time."""
         self._fleet = fleet
         self._host_names = host_names
         self._namespaces = namespaces
@@ -158,7 +159,8 @@ class AgentControl:
             self.listen(POLL_INTERVAL_S if self._hang_detector.is_unconfirmed(process, SKIP) else 0)
 
     def settlements(self, timeout_s: float) -> list[tuple[int, int]]:
-        """Returns (run, node) for each node that has finished a stream since the last call."""
+        """Returns (run, node) for each node that has *settled* since the last call: it has
+        delivered, or declared lost, every multicast of a stream."""
         self.listen(timeout_s)
         settled, self._new_settled_nodes = self._new_settled_nodes, []
         return settled
@@ -201,6 +203,7 @@ class AgentControl:
     def restart_all(self) -> None:
         nodes = range(len(self._host_names))
         if self._program is not None:
+            # Make the programs' next start independent of their earlier ones.
             self.send({"do": "renew"})
         self.kill([node for node in nodes if node not in self._killed_by_fault])
         self.revive(nodes)
@@ -347,6 +350,8 @@ class AgentControl:
         cause = void_reasons.FAILED if death.description else ending.cause
         self._death_reasons.append(VoidReason(death.description or message, cause))
         if death.has_process_ended:
+            # The socket overflows of a stopped process are explained, so they are not unplanned
+            # loss.
             self._unplanned_loss.excused += self._hang_detector.note_death(
                 process, self._death_reasons[-1]
             )
@@ -375,8 +380,9 @@ class AgentControl:
             runs = []
             for run in sorted(missed_runs):
                 self._restart_counts[run, node] += 1
-                # The incarnation seeds the agent. In virtual time, a run must not depend on
-                # earlier runs, so only the restarts within this run count.
+                # The incarnation (the number of restarts) is part of the agent's random seed. In
+                # virtual time, a run must not depend on earlier runs, so only the restarts within
+                # this run count.
                 incarnation = (
                     self._restart_counts[run, node]
                     if self._has_skipping_clock

@@ -5,7 +5,7 @@ Links go down at both ends. Partitions and the loss of a fault are rules at the 
 (`testbed.emulator.hosts.fault_rules`).
 
 Each step is done at its time, or some milliseconds later on a busy machine. `executed_steps` has
-the real times. If a step is too late, `lateness_error` has the reason to void the runs. If a step
+the actual times. If a step is too late, `lateness_error` has the reason to void the runs. If a step
 makes nodes late, that lateness is expected and voids no run, see
 `testbed.records.fidelity.expected_lateness`. After the runs, all faults are undone.
 """
@@ -49,7 +49,9 @@ class FaultInjector:
         """Prepares the rules and routes that the timeline needs. A step counts as too late after a
         tenth of `scale_s`, which defaults to `round_s`."""
         self.state = State(session.graph.nodes, timeline)
+        """The effects that are in force after the steps so far."""
         self.playback = Playback(timeline)
+        """Returns the timeline's steps as they become due."""
         self._executed: list[tuple[int, dict[str, Any]]] = []
         """Each step that was done, with its time."""
         self.windows: list[Window] = []
@@ -90,6 +92,7 @@ class FaultInjector:
         if any(step.effect and step.effect.on in ("link", "path") for step in timeline.steps):
             session.rules.install(faults, timeline)
         if timeline.steps:
+            # Detours are the routes that avoid failed links.
             session.detours.prepare(timeline.detours())
 
     @property
@@ -137,6 +140,7 @@ class FaultInjector:
         effect, such as "resume", ends it whichever fault caused it."""
         fault = len(self._faults) + len(self._executed)
         if sides:
+            # `quiet` means that no partition, link failure or loss fault is in force.
             self._session.rules.add_partition(fault, sides, alone=self.state.quiet)
             self.state.add_sides(fault, sides)
         self._execute_steps([Step(self.seconds(), do, tuple(nodes), fault, lifts=do in ENDS)])
@@ -144,12 +148,13 @@ class FaultInjector:
 
     def end(self, *, revives: bool = True) -> None:
         """Undoes all faults, and waits until all agents run again and no link holds packets that a
-        weather fault has delayed. Without `revives`, the dead stay down until
+        weather fault has delayed. If `revives` is false, killed agents stay down until
         `Session.restart_all`."""
         self._switch_host_links(sorted(self.state.down), up=True)
         for name in sorted(self.state.severed):
             self._switch_router_link(name, up=True)
         self._session.detours.switch(frozenset(), frozenset())
+        # `cuts` and `lossy` are the numbers of the partitions and loss faults in force.
         for fault in sorted(self.state.cuts | self.state.lossy):
             self._session.rules.switch(fault, False)
         for each in self._link_profiles.values():
@@ -208,6 +213,7 @@ class FaultInjector:
                 self._session.detours.switch(*self.state.links(self._graph))
             case "reroute":
                 self._session.detours.switch(*self.state.links(self._graph))
+            # Start or end a partition ("cut", "join"), or a period of loss ("lossy", "clear").
             case "cut" | "join" | "lossy" | "clear":
                 for fault in numbers:
                     self._session.rules.switch(fault, step.do in ("cut", "lossy"))
@@ -321,6 +327,7 @@ class FaultInjector:
         """
         multicast = self._session.multicast
         if multicast is not None and not up:
+            # Count the multicast copies that these ports miss while their links are down.
             multicast.withhold(ports)
         for directions, link in links.items():
             # Nothing else happens inside this context, because packets that are sent meanwhile may

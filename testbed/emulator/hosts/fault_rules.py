@@ -4,7 +4,7 @@ Every router has the rules of all faults of a run from the start. Each rule has 
 does nothing while that set is empty. So adding one element to one set switches the rule on. Every
 router gets the same message, and a partition of a thousand hosts takes no longer than one of four.
 Dropped packets are counted by the device through which they would have left, so that the check of
-packet conservation can account for them.
+packet conservation (every sent packet was received or dropped) can account for them.
 
 The rules for packets to a host are on its port of the bridge, after the counters and before the
 loss of its link. So they also see copies of multicasts, and packets within a subnet. The rules for
@@ -81,8 +81,8 @@ class FaultRules:
             )
 
     def add_partition(self, fault: int, sides: Sequence[frozenset[int]], *, alone: bool) -> None:
-        """Adds the rules, switched off, that split the nodes into `sides` for the fault with this
-        number. With `alone`, the rules of all other faults are deleted."""
+        """Adds the rules, switched off, that split the nodes into the groups `sides` for the fault
+        with this number. With `alone`, the rules of all other faults are deleted."""
         for name in self._routers:
             commands = [
                 *self._format_switch_sets(fault),
@@ -117,6 +117,8 @@ class FaultRules:
         return FaultDrops(by_host, forwarded)
 
     def _update_set(self, family: str, name: str, keys: Sequence[bytes], present: bool) -> None:
+        # Send the request to all routers before waiting for any reply, so that they switch
+        # together.
         switches = self._switches.values()
         for switch in switches:
             switch.ask(family, TABLE, name, keys, present)
@@ -141,6 +143,7 @@ class FaultRules:
                 "chain cut {\nmeta l4proto udp oifname @cut_udp drop\noifname @cut_other drop\n}\n"
                 "chain out {\n}\n"
             )
+            # Only a wireless topology has `near`, the nodes within each node's radio range.
             if family != "ip" and hosts and self._graph.near:
                 text += self._format_range_set(router)
                 hooks = {"postrouting": f"{OUT_OF_RANGE} goto cut\ngoto out"}
@@ -181,6 +184,7 @@ class FaultRules:
         ]
         for index, fault in enumerate(faults):
             text += self._format_switch_sets(index)
+            # Only a partition has `sets`, the groups of nodes that it separates.
             if fault.sets is not None:
                 text += self._format_partition_rules(router, index, timeline.sides[index])
             elif fault.loss_ratio is not None:

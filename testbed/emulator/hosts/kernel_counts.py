@@ -1,9 +1,10 @@
-"""Reads the kernel's counters that the check of packet conservation compares.
+"""Reads the kernel's counters, to check that every sent packet was received or dropped.
 
-They come from sockets, devices, the routers' rules and the links' impairments. The sources are
-/proc/net/snmp, netstat (names of RFC 4113 and 4293) and dev of each namespace. They are read
-through /proc/thread-self, which shows the namespace of the calling thread. The network keeps a
-descriptor of each namespace open, so this works even if the host's agent is dead.
+The counts come from sockets, devices, the routers' rules and the links' impairments. The sources
+are each namespace's files `snmp`, `netstat` and `dev` in /proc/net, whose counters are named as in
+RFC 4113 and 4293. They are read through /proc/thread-self, which shows the namespace of the calling
+thread. The network keeps a descriptor of each namespace open, so this works even if the host's
+agent is dead.
 """
 
 import socket
@@ -178,8 +179,9 @@ def host_counts(
     """Combines the packet counts of one host from its `own` namespace and its router's.
 
     `downlink_counts` and `uplink_counts` are the counts of its link, to and from the host.
-    `fault_drops` is the number of datagrams that faults dropped, and `looped` the number that it
-    sent to itself.
+    `offered` counts the packets that the router sent towards it, before any loss. `fault_drops` is
+    the number of datagrams that faults dropped, and `looped` the number that the host sent to
+    itself.
     """
     udp, ip = own.snmp["Udp"], own.snmp["Ip"]
     host_end, router_end = own.devices[host_device(host)], router.devices[router_port(host)]
@@ -253,6 +255,9 @@ def _collect_router_counts(
 
 
 def _convert_to_loss(shaped: ShapingCounts | None) -> Loss:
+    """Converts a port's traffic-shaping counts to a `Loss`, which explains each field. `doubtful`
+    and `emptied` are upper limits for packets that the backend cannot count, and "stranded" packets
+    were in a link's queue when it went down."""
     if shaped is None:
         return Loss()
     return Loss(

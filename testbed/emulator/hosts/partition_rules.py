@@ -27,6 +27,9 @@ class PartitionRules:
             self.close = stack.pop_all().close
 
     def add_partition(self, fault: int, sides: Sequence[frozenset[int]], *, alone: bool) -> None:
+        """Adds the rules, switched off, that split the nodes into the groups `sides`. Unlisted
+        nodes form one more group. `fault` is the number by which `switch` names the partition. With
+        `alone`, the rules of earlier partitions are deleted."""
         all_nodes = frozenset(range(len(self._addresses)))
         rest = all_nodes.difference(*sides)
         cleanup = f"table ip {_TABLE}\ndelete table ip {_TABLE}\n" if alone else ""
@@ -48,6 +51,8 @@ class PartitionRules:
     def switch(self, fault: int, on: bool) -> None:
         """Switches a partition on or off at every host."""
         for switch in self._switches:
+            # Send the request to all hosts before waiting for any reply, so that they switch
+            # together.
             switch.ask("ip", _TABLE, f"on_{fault}", [ETHER_TYPE_IPV4], on)
         for switch in self._switches:
             switch.answer()

@@ -26,6 +26,8 @@ class _Delay(NamedTuple):
 
 
 def _join_links(ports: Iterable[tuple[str, Impairment]]) -> _Delay:
+    """Returns the total delay of consecutive links, each given by its name and impairment. A
+    `HashedLink` derives its random delay from a hash of its name and the datagram's ticket."""
     links = [HashedLink(name, each) for name, each in ports if not each.perfect]
     fixed_ns = sum(link.fixed_ns or 0 for link in links)
     return _Delay(fixed_ns, tuple(link for link in links if link.fixed_ns is None))
@@ -56,6 +58,8 @@ class PathDelays:
 
     def _find_route_delay(self, sender: int, receiver: int) -> _Delay:
         graph = self._graph
+        # The hosts of a sender group have the same routes to all others, and those of a receiver
+        # group have the same routes from all others.
         key = graph.sender_group[sender], graph.receiver_group[receiver], self._subnets[receiver]
         if key not in self._routes:
             hops = pairwise(graph.path(sender, receiver))

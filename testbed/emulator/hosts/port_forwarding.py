@@ -151,7 +151,7 @@ def _install_rules(rules: str, netns: int, program: Program) -> Iterator[None]:
                 f"program {program.name}: base_port needs the kernel's NAT: {error}; "
                 "load it with `sudo modprobe -a nft_chain_nat nft_nat nft_ct`"
             ) from None
-        with suppress(NftError):  # optional; the diagnosis tells the user if a program needs it
+        with suppress(NftError):  # optional; the user is told if a program needs this rule
             nft.change(_PREFER_OWN_ADDRESS)
     try:
         yield

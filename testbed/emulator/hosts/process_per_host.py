@@ -13,6 +13,8 @@ class ProcessPerHost(SharedProcesses):
 
     LEAD_S = 0.15
     LEAD_PER_NODE_S = 0.001
+    """The lead time between a start command and the start of its runs has a fixed part, and this
+    part for each node."""
     LEAD_PER_RUN_AND_NODE_S = 0.0004
     """The CPU time to prepare one run at one node. The first run of a start command takes about 0.6
     ms, and each further one 0.2 ms."""

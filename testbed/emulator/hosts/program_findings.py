@@ -28,12 +28,12 @@ class ProgramFindings:
     """The problems of one session's program. They remain available after the session has failed."""
 
     is_impaired: bool = False
-    """Whether loss, a rate or a fault could stop a multicast of a working program."""
+    """Whether packet loss, a rate limit or a fault could stop a multicast of a working program."""
     is_retry: bool = False
     """Whether this is a second attempt, in which the program writes to a pipe because it failed on
     a terminal."""
     is_unmatched: bool = False
-    """Whether the program has failed because no line of its output matched the patterns of its
+    """Whether the program has failed because no line of its output matched the patterns in its TOML
     description."""
     error_at_end: str = ""
     """The error to raise if no multicast has spread by the end of the session. Until then, the
@@ -41,13 +41,19 @@ class ProgramFindings:
     _notes: list[str] = field(default_factory=list)
     """The warnings to store with the results."""
     _stall_note: str = ""
-    """Says that no multicast has reached another host so far; otherwise empty."""
+    """A note that no multicast has reached another host so far; empty if there is no such
+    problem."""
     _thread: int = field(default_factory=threading.get_ident)
     """The user's thread. In a script, another thread receives the reports."""
 
     def record_report(self, report: Mapping[str, Any]) -> bool:
         """Records a report of the driver's diagnosis. Returns whether the program cannot work, so
-        that the session must end."""
+        that the session must end.
+
+        The kinds of report are "caveat" (a warning that is stored with the results), "warning" (one
+        that is only shown), "unready" (the program did not become ready), "spread" (a multicast
+        reached another host), "reachable" (only other packets did), "stalled" (no multicast did)
+        and "broken" (the program cannot work)."""
         kind, text = report["kind"], report["text"]
         if kind == "caveat":
             self.add_caveat(text)

@@ -16,8 +16,9 @@ class QuiescenceWait:
         self, timeout_s: float, before: tuple[int, ...] | None = None, *, backlog: bool = False
     ) -> None:
         """`timeout_s` is the longest wait without progress. `before` are the datagram counts when
-        the network was last idle; if they are unchanged, there is no wait. With `backlog`, stopped
-        agents still send the rest of large messages, so any new datagram counts as progress."""
+        the network was last idle; if they are unchanged, there is no wait. `backlog` means that
+        agents may still be sending the remaining fragments of large messages after their run has
+        ended. Any new datagram then counts as progress."""
         self.error = ""
         """The reason why the network did not become idle; empty unless the wait failed."""
         self._timeout_s = timeout_s

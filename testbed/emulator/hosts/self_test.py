@@ -77,6 +77,8 @@ def multicast() -> None:
 def run() -> None:
     """Sends a multicast from one host to another, and accounts for all datagrams."""
     options = {"fan_out": 1, "retention": "forever"}
+    # An `Order` holds the parameters of one run. This is run 1 with seed 1, in which node 0
+    # multicasts and each node has its own round timer of 0.1 s.
     order = Order(1, 1, "push", options, "free", 0.1, [0], payload_bytes=64)
     with (
         tempfile.TemporaryDirectory(prefix="trace-", dir="/run") as trace,

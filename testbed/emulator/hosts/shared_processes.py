@@ -2,7 +2,8 @@
 
 Each process executes `agents.runtime.shared_process`.
 
-Nodes are assigned to the processes round-robin, so that each process has a part of every subnet.
+Nodes are assigned to the processes round-robin, so that each process has a part of every subnet. A
+*fleet* is the set of processes that run the agents; `fleet.Fleet` documents its methods.
 """
 
 import json
@@ -124,8 +125,9 @@ class SharedProcesses:
         protocols: Sequence[str],
         per_core: int = 1,
     ) -> None:
-        """In the folder `trace`, each process writes a shared trace, and all of them write errors
-        to `agents.log`. `per_core` is the number of processes for each core."""
+        """The address table is saved in the folder `control`. In the folder `trace`, each process
+        writes a shared trace, and all of them write errors to `agents.log`. `per_core` is the
+        number of processes for each core."""
         table = control / "hosts.json"
         hosts.save(table)
         self._nodes = len(hosts)
@@ -198,6 +200,7 @@ class SharedProcesses:
                     if report["is"] in ("died", "exited"):
                         driver.nodes.discard(report["node"])
                     if report["is"] == "died":
+                        # For an external program, "said" describes how it ended.
                         message = report.get("said", "")
                         death = Death(
                             (report["node"],), report["status"], self.has_process_per_node, message

@@ -8,20 +8,21 @@ from typing import NamedTuple
 
 
 class Skip(NamedTuple):
-    """A command to advance virtual time. It ends at `until_ns`, after the instant at which its
-    `goal` is reached, or at an error. Only one run may be in progress if it has a goal."""
+    """A *skip*: a command to advance virtual time. It ends at `until_ns`, after the instant at
+    which its `goal` is reached, or at an error. Only one run may be in progress if it has a
+    goal."""
 
     until_ns: int
     before: bool = False
     """Whether the events of the instant `until_ns` are left for the next skip."""
     goal: str = ""
-    """The condition that ends the skip early. With "infected" or "settled", all `awaited` nodes
-    have sent that report. With "quiet", no datagram is in flight, and no node will send one
-    unprompted."""
+    """The condition that ends the skip early. With "infected", all `awaited` nodes have received
+    the multicast. With "settled", they have delivered, or declared lost, every multicast of a
+    stream. With "quiet", no datagram is in flight, and no node will send one unprompted."""
     awaited: Sequence[int] = ()
     pauses: bool = False
     """Whether the skip also ends after each instant at which a node first receives the
     multicast."""
     continues: bool = False
     """Whether the skip continues the previous one, and so keeps its limit on the datagrams in
-    flight."""
+    flight. That limit ends a skip if the protocol causes a broadcast storm."""

@@ -1,8 +1,9 @@
 """Sets the TCP congestion control of all hosts, which otherwise use the machine's default.
 
 The sysctl of a namespace takes only the names in the machine's `tcp_allowed_congestion_control`.
-Any other name becomes an attribute of each route, as with `ip route change ... congctl cubic`. That
-is only the fallback, because a route also overrides what a program chooses before it connects.
+Any other name becomes an attribute of each route, as with `ip route change ... congctl cubic`.
+Routes are only the fallback, because their attribute also overrides the algorithm that a program
+sets on its socket before it connects.
 """
 
 from errno import EINVAL

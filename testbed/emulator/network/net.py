@@ -66,7 +66,8 @@ class Network(mininet.net.Mininet):
         self.shaping: shaping.Shaper | None = None
         """The impairments of the graph's links."""
         self._has_void_runs = False
-        """Whether live gossip has already reported the unplanned packet loss of the links."""
+        """Whether a script's gossip runs were already marked void because the links lost packets
+        that they should not have. `stop` then only warns of that loss."""
         self.built: bool
         self.routers: list[Any] = []
         self._hosts_with_ip: set[str] = set()
@@ -115,6 +116,7 @@ class Network(mininet.net.Mininet):
             self.hosts.append(node)
             self.nameToNode[host.name] = node
         for name in built_network.namespaces:
+            # No user has changed this node's routes or ARP entries yet.
             self.nameToNode[name]._as_built = True
         for end in built_network.bridges:
             _copy_address(Intf.existing(*self._allocate_port(end, ports), None), end)
@@ -185,7 +187,10 @@ class Network(mininet.net.Mininet):
         link = super().addLink(node1, node2, port1, port2, cls, **params)
         if isinstance(link, Link) and not link.made:  # a subclass did not call Link.__init__
             link.made = True
+            # Wait until the kernel reports both ends as up.
             link.settle()
+        # A veth pair that the testbed created directly in its namespaces (`fast`) already limits
+        # its packets to the MTU.
         if not (isinstance(link, Link) and link.fast):
             for intf in (link.intf1, link.intf2):
                 cut_to_mtu(intf)

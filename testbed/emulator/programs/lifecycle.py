@@ -1,6 +1,9 @@
 """Starts, pauses and stops the programs of all hosts, and reports their state to the runner.
 
-Each node has a `NodeState`, whose table says how starts, faults and exits follow one another.
+Each node has a `NodeState`, a state machine for its starts, faults and exits. Its `incarnation` is
+the current process of its program, or None. A program is *up* once it has opened its ports or
+reported its start. It is *ready* once its setup commands have also finished and, if it reports
+members, it knows all other hosts.
 """
 
 import os
@@ -28,7 +31,8 @@ CHECK_INTERVAL_NS = 50_000_000
 RETRY_NS = 500_000_000
 """The delay before a failed setup command, or a helper command that has ended, runs again."""
 REJOIN_NS = 2_000_000_000
-"""The time that a host has to learn of all others, before it joins again."""
+"""The time that a host is given to learn of all others, before its command to join the group is
+repeated."""
 STOP_TIMEOUT_NS = 5_000_000_000
 """The time that a program has to exit before it is killed."""
 MAX_PARALLEL_STARTS = 8
@@ -123,6 +127,7 @@ class Lifecycle:
                 node.start(monotonic_ns(), node_to_join)
             for source, parse in node.sources().items():
                 self._loop.read(source, partial(self._read_output, node, parse))
+            # `beside` is a helper command that runs alongside the program.
             if self._program.beside:
                 self._run_helper(node)
 
@@ -138,8 +143,8 @@ class Lifecycle:
 
     def _rejoin(self, node: HostProgram, now_ns: int) -> None:
         """Runs the `rejoin` command on a host that still does not know all others, unless a program
-        has started, or this host has rejoined, only just now. Gossip about new members may have
-        missed the host."""
+        has started or this host has rejoined within the last `REJOIN_NS`. Gossip about new members
+        may have missed the host."""
         if list_queued(self._nodes) or len(self._commands) >= MAX_PARALLEL_STARTS:
             return
         last_start_ns = max(
@@ -161,6 +166,7 @@ class Lifecycle:
                 node,
                 node.setup_commands[0],
                 partial(self._finish_setup_command, node),
+                # The command has no timeout.
                 patient=True,
             )
 
@@ -225,6 +231,7 @@ class Lifecycle:
         phase_before = node.state.apply(Change.KILL)
         if phase_before is Phase.QUEUED:
             os.close(node.state.namespace)
+        # `counts` is set if the program prints its own counters, which the results need.
         if node.needs_reset and self._program.counts and node.incarnation is not None:
             self._ask_to_exit(node)  # it may print its counters only then
         elif node.incarnation is not None:

@@ -1,7 +1,8 @@
-"""Replaces programs that cannot run while a script's network is being read, and logs their calls.
+"""Replaces programs that a Mininet script calls, but that cannot run here, and logs their calls.
 
-These are the tools of Open vSwitch, and network tools that this machine lacks. The log shows the
-user what an experiment omits.
+The testbed runs the script once to learn which network it builds. The replaced programs are the
+tools of Open vSwitch, and network tools that this machine lacks. The log shows the user what an
+experiment omits.
 """
 
 import re
@@ -70,7 +71,7 @@ def list_programs() -> list[str]:
 
 
 def describe_packet_filters() -> Iterator[str]:
-    """Yields a problem for each program that could not run, and might have dropped packets."""
+    """Yields a warning for each program that could not run, and might have dropped packets."""
     for file in sorted(_CALL_LOGS.iterdir()):
         calls = file.read_text(errors="replace").splitlines()
         if call := next(filter(_PACKET_FILTER.search, calls), None):

@@ -1,6 +1,7 @@
-"""The classes that replace Mininet's while a script runs only so that its network can be read.
+"""Replaces Mininet's classes while the testbed runs a script to learn which network it builds.
 
-They need neither Open vSwitch nor a controller, and skip what an experiment cannot reproduce.
+The replacements need neither Open vSwitch nor a controller, and skip what an experiment cannot
+reproduce.
 """
 
 import inspect
@@ -125,6 +126,8 @@ class Mininet(scripts.Mininet):
         return super().addSwitch(name, kind, **params)
 
     def break_loops(self) -> None:
+        """Marks the links that the spanning tree protocol would block, so that `Switch` does not
+        attach them."""
         for link in self.blocked():
             link.intf1.blocked = link.intf2.blocked = True
 
@@ -139,6 +142,8 @@ def _simplify_interfaces() -> None:
     ) -> str:
         kept = ("speedup", "use_tbf", "latency_ms") if has_tc else ()
         skipped = {key: value for key, value in options.items() if key not in kept}
+        # Record the queue options and limits that were requested, but are not applied to the
+        # device.
         intf.unapplied_queue = find_queue_option({"bw": bw, "max_queue_size": queue, **skipped})
         if has_tc:
             return limit(intf, bw, queue, {key: options[key] for key in kept if key in options})
@@ -151,6 +156,7 @@ def _simplify_interfaces() -> None:
 
 def install(failed_classes: Collection[str], on_replaced_switch: Callable[[str], None]) -> None:
     """Replaces Mininet's classes in this process. See `Mininet` for the arguments."""
+    # `CabledLink` is a link that can be impaired, like Mininet's `TCLink`.
     switches = dict.fromkeys(scripts.SWITCHES, Switch)
     scripts.patch_mininet(
         {**switches, **REMOTE_CONTROLLERS, "Mininet": Mininet, "Link": CabledLink}

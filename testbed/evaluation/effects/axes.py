@@ -15,25 +15,26 @@ from testbed.evaluation.rows.cell_row import Row
 BY_PROTOCOL = "protocol"
 """The axis of a comparison between two protocols."""
 MAX_VALUES = 6
-"""If a setting has more values than these, only some of their comparisons are shown."""
+"""If a setting has more values than this, only some of their comparisons are shown."""
 _SIZE_AND_LOSS = ("nodes", "loss_ratio")
-_LEADING = (*_SIZE_AND_LOSS, "topology", "faults")
-"""If another setting changes together with one of these, this one is the axis."""
+_PREFERRED_AXES = (*_SIZE_AND_LOSS, "topology", "faults")
+"""If another setting changes together with one of these, the setting listed here is the axis."""
 
 
 @dataclass(frozen=True, eq=False)
 class TableCell:
-    """A row of a summary, with the settings in which it differs from other rows."""
+    """A cell as a row of the results table, with the settings in which it differs from other
+    rows."""
 
     row: Row
     settings: row_settings.Settings
 
     def position(self, axis: str) -> float:
-        """Returns the cell's position on a numeric axis. A fault hits a number of hosts, or a
-        fraction of them."""
+        """Returns the cell's position on a numeric axis. A fault's `nodes` may be a number of hosts
+        or a fraction of them, so a fraction is converted to a number."""
         value: float = self.settings[axis]
-        is_share = axis.endswith(" nodes") and isinstance(value, float)
-        return value * self.settings["nodes"] if is_share else value
+        is_fraction = axis.endswith(" nodes") and isinstance(value, float)
+        return value * self.settings["nodes"] if is_fraction else value
 
     def label(self, name: str) -> str:
         """Returns the value of a setting in words; "" if the cell lacks it."""
@@ -49,7 +50,7 @@ class TableCell:
 
 
 class Grid:
-    """The cells of a result. Rows of a sweep also have the `swept` settings."""
+    """The cells of a result. `swept` names the settings that a parameter sweep has varied."""
 
     def __init__(self, rows: Sequence[Row], swept: Sequence[str] = ()) -> None:
         settings = row_settings.find_varied(rows, swept)
@@ -60,11 +61,12 @@ class Grid:
         self.numeric = [
             name
             for name in self.varied
-            if all(type(own.get(name, 0)) in (int, float) for own in settings)
+            if all(type(cell_settings.get(name, 0)) in (int, float) for cell_settings in settings)
         ]
         self.axes: list[str] = []
-        """Options, links and faults come first, then the loss, then the size."""
-        for name in dict.fromkeys([*_LEADING, *self.varied]):
+        """The names of the axes. Those of protocol options, links and faults come first, then the
+        loss ratio, then the network size."""
+        for name in dict.fromkeys([*_PREFERRED_AXES, *self.varied]):
             keys = [cell.values(["protocol", *self.axes]) for cell in self.cells]
             if row_settings.varies_within(settings, name, keys):
                 self.axes.append(name)
@@ -72,16 +74,23 @@ class Grid:
 
     def series(self, axis: str, cells: Sequence[TableCell]) -> Iterator[list[TableCell]]:
         """Yields each list of cells of one protocol that differ only in `axis`, sorted by it.
-        Values without an order, such as networks, give pairs: of the first value and each other
-        one, and then, if they are few, of the later values. In a random search, where other
-        settings change too, the lowest value is paired with each other one."""
+        Non-numeric values, such as topologies, have no order, so their cells are yielded in pairs:
+        the first value with each other one, and all remaining pairs too if there are at most
+        `MAX_VALUES` values. In a random search, where other settings change too, the lowest value
+        is paired with each other one."""
         others = [name for name in self.axes if name != axis]
-        for own in group_by((c for c in cells if axis in c.settings), lambda c: c.row["protocol"]):
+        for protocol_cells in group_by(
+            (c for c in cells if axis in c.settings), lambda c: c.row["protocol"]
+        ):
             if axis not in self.numeric:
-                values = [*dict.fromkeys(cell.settings[axis] for cell in own)]
-                for at, value in enumerate(values if len(values) <= MAX_VALUES else values[:1]):
-                    starts = [cell for cell in own if cell.settings[axis] == value]
-                    ends = [cell for cell in own if cell.settings[axis] in values[at + 1 :]]
+                values = [*dict.fromkeys(cell.settings[axis] for cell in protocol_cells)]
+                for index, value in enumerate(values if len(values) <= MAX_VALUES else values[:1]):
+                    starts = [cell for cell in protocol_cells if cell.settings[axis] == value]
+                    ends = [
+                        cell
+                        for cell in protocol_cells
+                        if cell.settings[axis] in values[index + 1 :]
+                    ]
                     yield from (
                         [a, b]
                         for b in ends
@@ -89,29 +98,29 @@ class Grid:
                         if not _list_differing_settings([a, b], others)
                     )
                 continue
-            for line in group_by(own, lambda cell: cell.values(others)):
-                line.sort(key=lambda cell: cell.position(axis))
-                if axis != "nodes" and _list_differing_settings(line, self.varied) != [
+            for series in group_by(protocol_cells, lambda cell: cell.values(others)):
+                series.sort(key=lambda cell: cell.position(axis))
+                if axis != "nodes" and _list_differing_settings(series, self.varied) != [
                     axis
                 ]:  # a random search
-                    yield from ([line[0], cell] for cell in line[1:])
-                elif len(line) > 1:
-                    yield line
+                    yield from ([series[0], cell] for cell in series[1:])
+                elif len(series) > 1:
+                    yield series
 
     def pair_protocols(
         self, cells: Sequence[TableCell], lacks: Callable[[TableCell], int]
     ) -> Iterator[list[TableCell]]:
         """Yields [reference, other] for cells of different protocols that ran under the same
-        conditions. The reference is the first cell with the fewest untestable measures, which
-        `lacks` counts."""
+        conditions. `lacks` counts the table columns in which a cell cannot be tested, and the
+        reference is the first cell with the lowest count."""
         shared = self.shared_by(BY_PROTOCOL)
-        levels = group_by(cells, lambda cell: cell.values(shared))
-        ordered = [
+        groups = group_by(cells, lambda cell: cell.values(shared))
+        sort_axes = [
             a for a in reversed(self.axes) if a in self.numeric and self._is_shared(a, BY_PROTOCOL)
         ]
-        for level in sorted(levels, key=lambda own: [own[0].settings.get(a, 0) for a in ordered]):
-            first = min(level, key=lacks)
-            for cell in level:
+        for group in sorted(groups, key=lambda own: [own[0].settings.get(a, 0) for a in sort_axes]):
+            first = min(group, key=lacks)
+            for cell in group:
                 is_same_protocol = cell.row["protocol"] == first.row["protocol"]
                 if cell is not first and not (
                     is_same_protocol and _list_differing_settings([first, cell], self.axes)
@@ -128,14 +137,20 @@ class Grid:
         """Returns whether every value of the setting `name` was run with the same values of
         `axis`."""
         candidates = group_by(self.cells, lambda cell: cell.settings.get(name))
-        return len({frozenset(cell.settings.get(axis) for cell in own) for own in candidates}) == 1
+        return (
+            len({frozenset(cell.settings.get(axis) for cell in group) for group in candidates}) == 1
+        )
 
     def is_typical(self, cells: Sequence[TableCell]) -> bool:
         """Returns whether the numeric settings that these cells share are at their typical values:
         the largest size, and the middle value of any other setting."""
-        own = [cell for cell in self.cells if cell.row["protocol"] == cells[-1].row["protocol"]]
+        protocol_cells = [
+            cell for cell in self.cells if cell.row["protocol"] == cells[-1].row["protocol"]
+        ]
         for axis in {*self._list_common_settings(cells)} & {*self.axes} & {*self.numeric}:
-            positions = sorted({cell.position(axis) for cell in own if axis in cell.settings})
+            positions = sorted(
+                {cell.position(axis) for cell in protocol_cells if axis in cell.settings}
+            )
             if (
                 cells[-1].position(axis)
                 != positions[-1 if axis == "nodes" else len(positions) // 2]
@@ -145,7 +160,7 @@ class Grid:
 
     def _list_common_settings(self, cells: Sequence[TableCell]) -> list[str]:
         """Returns the varied settings in which these cells agree. For a single cell, only the
-        numeric ones count, because its name has the others."""
+        numeric ones count, because its name in the table already includes the others."""
         return [
             name
             for name in (self.varied if len(cells) > 1 else self.numeric)
@@ -172,8 +187,8 @@ class Grid:
         those in which the cells agree, because `conditions` names them."""
         left_out = frozenset([*but, *self._list_common_settings(cells)])
         if left_out not in self._names:
-            everywhere = row_settings.name_rows([cell.settings for cell in self.cells], left_out)
-            self._names[left_out] = dict(zip(self.cells, everywhere, strict=True))
+            all_names = row_settings.name_rows([cell.settings for cell in self.cells], left_out)
+            self._names[left_out] = dict(zip(self.cells, all_names, strict=True))
         return [self._names[left_out][cell] for cell in cells]
 
     def describe(self, axis: str, cells: Sequence[TableCell]) -> tuple[str, str]:
@@ -181,12 +196,13 @@ class Grid:
         compared. Examples: ("push", "from 8 to 64 hosts"), and ("pull", "against push")."""
         if axis != BY_PROTOCOL:
             changed = [*dict.fromkeys([axis, *_list_differing_settings(cells, self.varied)])]
-            # A parameter that only the first of two networks has is in no name.
+            # A parameter that only the first of two topologies has does not appear in the name of
+            # the comparison, so it is added to the range.
             first_only = {*self.varied} & cells[0].settings.keys() - cells[-1].settings.keys()
-            own = row_settings.format_settings(
+            first_only_text = row_settings.format_settings(
                 {n: cells[0].settings[n] for n in sorted(first_only)}
             )
-            spans = [_describe_span(axis, cells, is_axis=True, variant=own)]
+            spans = [_describe_span(axis, cells, is_axis=True, variant=first_only_text)]
             spans += [_describe_span(name, cells, is_axis=False) for name in changed[1:]]
             return self.names(cells, but=changed)[-1], " and ".join(spans)
         first, second = (
@@ -211,8 +227,9 @@ def _list_differing_settings(cells: Sequence[TableCell], names: Iterable[str]) -
 
 
 def _format_setting(name: str, value: Any) -> str:
-    """Formats a setting with its value, as in `timing = free`. After "with" or "from", only faults
-    are understood without the name of their setting."""
+    """Formats a setting with its value, as in `timing = free`. The text follows "with" or "from" in
+    a sentence, so a bare value such as `free` gets the name of its setting. Only a fault is clear
+    without it."""
     text = row_settings.format_setting(name, value)
     return f"{name} = {text}" if name in row_settings.SELF_EXPLAINING and name != "faults" else text
 
@@ -236,8 +253,8 @@ def _describe_span(
 def describe_axis_values(
     axis: str, cells: Sequence[TableCell], joint: str = "", preposition: str = ""
 ) -> str:
-    """Describes the values of cells on an axis: `with 8 to 64 hosts`, `with fan_out = 1, 2`. Sizes
-    and losses may get another `preposition`."""
+    """Describes the values of cells on an axis: `with 8 to 64 hosts`, `with fan_out = 1, 2`.
+    `joint` separates the values. For sizes and losses, `preposition` replaces the first word."""
     values = [cell.settings[axis] for cell in cells]
     if axis == "nodes":
         return f"{preposition or 'with'} {joint.join(f'{value:,}' for value in values)} hosts"

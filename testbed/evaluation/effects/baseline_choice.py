@@ -1,8 +1,8 @@
 """Chooses the baseline, which is the configuration that the ratios in a table refer to.
 
-It is a protocol. If only one ran, it is the first value of a non-numeric setting, or the first
-point of a random search. A user's comparison names its own baseline, and is paired by the same
-rule.
+The baseline is normally a protocol. If only one protocol ran, it is the first value of a
+non-numeric setting, or the first point of a random search. A comparison that a user claims, such as
+`traffic <= 0.7 * push`, names its own baseline. `find_baselines` pairs the cells in both cases.
 """
 
 from collections.abc import Callable, Sequence
@@ -15,19 +15,28 @@ from testbed.evaluation.rows import row_settings
 def find_pairs(
     grid: Grid, cells: Sequence[TableCell], lacks: Callable[[TableCell], int]
 ) -> list[list[TableCell]]:
-    """Returns [baseline, cell] for each cell that has a baseline under the same conditions. Among
-    protocols, the baseline is that of a claim, or else the one with the most cells, and then with
-    the fewest untestable measures, which `lacks` counts."""
-    unordered = (
+    """Returns [baseline, cell] for each cell that has a baseline under the same conditions.
+
+    Among protocols, the baseline is the one that a user's claim names, or else the one with the
+    most cells. A tie goes to the one with the fewest table columns that cannot be tested, which
+    `lacks` counts for a cell."""
+    # The axes (varied settings) that are compared in pairs instead of as a series: non-numeric
+    # settings, and those of a random search.
+    pairwise_axes = (
         axis
         for axis in grid.axes
         if axis not in grid.numeric
         or any(len(own) > 1 for own in group_by(grid.series(axis, cells), lambda line: line[0]))
     )
-    axis = BY_PROTOCOL if len({cell.row["protocol"] for cell in cells}) > 1 else next(unordered, "")
+    axis = (
+        BY_PROTOCOL
+        if len({cell.row["protocol"] for cell in cells}) > 1
+        else next(pairwise_axes, "")
+    )
     if not axis or not cells:
         return []
     shared = grid.shared_by(axis)
+    # A variant has the cells of one candidate for the baseline, under all conditions.
     variants = group_by(cells, lambda c: c.values(n for n in (axis, *grid.axes) if n not in shared))
     if axis == BY_PROTOCOL:
         variants.sort(
@@ -35,8 +44,8 @@ def find_pairs(
         )
     elif axis in grid.numeric:
         variants.sort(key=lambda own: own[0].settings.get(axis, 0))
-    bases = {cell.values(shared): cell for cell in reversed(variants[0])}
-    pairs = ([bases.get(cell.values(shared), cell), cell] for cell in cells)
+    baselines_by_conditions = {cell.values(shared): cell for cell in reversed(variants[0])}
+    pairs = ([baselines_by_conditions.get(cell.values(shared), cell), cell] for cell in cells)
     return [
         [base, cell]
         for base, cell in pairs
@@ -50,38 +59,43 @@ def find_baselines(
     grid: Grid, cell: TableCell, named: Sequence[str], candidates: Sequence[TableCell]
 ) -> list[TableCell]:
     """Returns the candidates that ran under the same conditions as `cell`, except for the `named`
-    settings. Another protocol may have other options, unless the candidates vary them too."""
+    settings. If the protocol is one of these, its options may differ too, except for options that
+    vary among the candidates."""
     if BY_PROTOCOL not in named:
         candidates = [each for each in candidates if each.row["protocol"] == cell.row["protocol"]]
     options = {*cell.row.get("options", ()), *row_settings.COMMON_OPTIONS}
-    keys = {key.rpartition(".")[2] if key.startswith("protocol.") else key for key in named}
-    # A size, network, fault or label implies other settings, and the table may name it differently.
-    compound = keys - {BY_PROTOCOL, "loss_ratio", *options}
-    loss = set() if "label" in keys else {"loss_ratio"}
+    named_keys = {key.rpartition(".")[2] if key.startswith("protocol.") else key for key in named}
+    # A size, network, fault or label is a compound setting: the table may list it under the name of
+    # another setting that it implies. So each allows one further difference.
+    compound_keys = named_keys - {BY_PROTOCOL, "loss_ratio", *options}
+    loss = set() if "label" in named_keys else {"loss_ratio"}
     conditions = {*grid.axes, *loss}
-    if not compound:
+    if not compound_keys:
+        # `OF_RUN` names the settings of the experiment file's section `[run]`.
         conditions |= cell.settings.keys() - {"label", *row_settings.OF_RUN}
-    conditions = {c for c in conditions if c.removeprefix("protocol.") not in keys - compound}
-    fixed = {*row_settings.list_differing([each.settings for each in candidates]), *loss}
-    fixed = {name for name in fixed if name.replace(" ", ".") not in keys}
-    partners = []
+    conditions = {
+        c for c in conditions if c.removeprefix("protocol.") not in named_keys - compound_keys
+    }
+    must_match = {*row_settings.list_differing([each.settings for each in candidates]), *loss}
+    must_match = {name for name in must_match if name.replace(" ", ".") not in named_keys}
+    baselines = []
     for other in candidates:
-        if not keys & {"label", "payload_bytes"} and _has_unequal_payloads(cell, other):
+        if not named_keys & {"label", "payload_bytes"} and _has_unequal_payloads(cell, other):
             continue
         unequal = conditions & {*row_settings.list_differing([cell.settings, other.settings])}
-        further = {
+        further_differences = {
             name
             for name in unequal
             if BY_PROTOCOL not in named or name.removeprefix("protocol.") not in options
         }
-        if not unequal & fixed and len(further) <= len(compound):
-            partners.append(other)
-    return partners
+        if not unequal & must_match and len(further_differences) <= len(compound_keys):
+            baselines.append(other)
+    return baselines
 
 
 def _has_unequal_payloads(*cells: TableCell) -> bool:
     """Returns whether a script sent payloads of different sizes. An experiment file may give each
-    protocol its own size on purpose, and the table then states that as a protocol's setting."""
+    protocol its own size on purpose, so its cells are not checked."""
     rows = (cell.row for cell in cells if cell.row.get("live"))
     return len({row.get("settings", {}).get("payload_bytes") for row in rows}) > 1
 

@@ -1,7 +1,10 @@
 """Finds the cell that meets the user's thresholds at the lowest cost, and chooses the columns that
 thresholds add to a table.
 
-Each row has the verdicts on its thresholds in its field `bounds`.
+A threshold, or *bound*, is a numeric limit that the user claims for a metric. Each row has the
+verdicts on them in its field `bounds`. A `Figure` is a metric with its heading and unit. The
+argument `shown` holds the table's main figures, and its `topic` says what the runs measure: a
+single multicast (`SINGLE`), failure detection (`MEMBERS`), and so on.
 """
 
 import math
@@ -45,6 +48,8 @@ class Cheapest:
 
 
 def keeps_bounds(row: Row) -> bool:
+    """Returns whether the row has thresholds, and all of them hold. `VERIFIED` is the verdict for a
+    threshold that holds in simulation."""
     verdicts = {bound["verdict"] for bound in row.get("bounds", ())}
     return bool(verdicts) and verdicts <= {SUPPORTED, VERIFIED}
 
@@ -56,18 +61,25 @@ def _has_undecided_bounds(row: Row) -> bool:
 def list_bound_figures(rows: Sequence[Row]) -> list[Figure]:
     """Returns the columns that the bounds add to a table: their metrics, and the load in Mbit/s if
     a bound is in seconds or Mbit/s."""
-    hosts = {bound["metric"]: bound["hosts"] for row in rows for bound in row.get("bounds", ())}
-    hosts = {metric: fraction for metric, fraction in hosts.items() if metric in metrics.names()}
-    if any(metrics.load(metric).UNIT in ("seconds", "Mbit per second") for metric in hosts):
-        hosts |= dict.fromkeys((MBIT, PEAK_MBIT, _GROUPS_MBIT))
-    found = []
-    for metric, fraction in hosts.items():
+    # For a time such as `rounds_to_reach`, "hosts" is the fraction of the hosts to reach.
+    host_fractions = {
+        bound["metric"]: bound["hosts"] for row in rows for bound in row.get("bounds", ())
+    }
+    host_fractions = {
+        metric: fraction for metric, fraction in host_fractions.items() if metric in metrics.names()
+    }
+    if any(
+        metrics.load(metric).UNIT in ("seconds", "Mbit per second") for metric in host_fractions
+    ):
+        host_fractions |= dict.fromkeys((MBIT, PEAK_MBIT, _GROUPS_MBIT))
+    columns = []
+    for metric, fraction in host_fractions.items():
         figure = figures.figure(metric)
-        head = f"{figure.plural} to {100 * fraction:.10g}%" if fraction else figure.head
+        heading = f"{figure.plural} to {100 * fraction:.10g}%" if fraction else figure.head
         if len(fractions := equal_terms.list_host_shares(metric, rows)) > 1:
-            head = f"{figure.plural} to {' or '.join(fractions)}"
-        found.append(replace(figure, head=head))
-    return [figure for figure in found if any(figure.metric in row for row in rows)]
+            heading = f"{figure.plural} to {' or '.join(fractions)}"
+        columns.append(replace(figure, head=heading))
+    return [figure for figure in columns if any(figure.metric in row for row in rows)]
 
 
 def choose_cheapest_cell(grid: Grid, shown: Figures) -> Cheapest | None:
@@ -150,28 +162,33 @@ def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:
 
 def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
     """Returns the measure by which the rows are ranked, or None if they have no comparable cost. It
-    is the total cost if the protocols stop. Endless protocols are compared by their load, because
-    push needs about N ln N messages to reach all hosts with any fan-out."""
+    is the total cost if the protocols stop. Protocols that never stop are compared by their load,
+    because push needs about N ln N messages to reach all hosts with any fan-out."""
     candidates = []
     if shown.cost and shown.topic is not figures.MEMBERS:
         candidates.append(Measure(COST, shown.cost, "the cost", shown))
     elif shown.topic is figures.MEMBERS or any(map(cell_row.is_detector, rows)):
         candidates.append(Measure(COST, figures.figure("sent_bytes_per_second"), "the cost", shown))
+    # A count has an end to describe only if the protocol was still sending when counting ended.
     never_stop = all(equal_terms.describe_count_end("traffic", row) for row in rows)
     core = load_metric.choose_core_load(rows)
     load = core or load_metric.choose_load_between_groups(rows)
-    packets, mbit = (figures.LOAD, MBIT) if core else (load_metric.GROUPS_PER_ROUND, _GROUPS_MBIT)
-    is_rate = load and load.metric in (packets, load_metric.CROSSINGS)
-    is_single = is_rate and shown.topic is figures.SINGLE
-    if load and (figures.is_saturated(rows) or (is_single and never_stop)):
-        rate = replace(figures.figure(packets), unit="packet{s} per round")
-        has_mbit = any(figure.metric == mbit for figure in list_bound_figures(rows))
+    packets_metric, mbit_metric = (
+        (figures.LOAD, MBIT) if core else (load_metric.GROUPS_PER_ROUND, _GROUPS_MBIT)
+    )
+    # `CROSSINGS` is the core load per round, computed from the senders' traces.
+    is_rate = load and load.metric in (packets_metric, load_metric.CROSSINGS)
+    is_single_multicast_rate = is_rate and shown.topic is figures.SINGLE
+    # In saturated runs, all hosts gossip from the start, and only the load is measured.
+    if load and (figures.is_saturated(rows) or (is_single_multicast_rate and never_stop)):
+        rate = replace(figures.figure(packets_metric), unit="packet{s} per round")
+        has_mbit = any(figure.metric == mbit_metric for figure in list_bound_figures(rows))
         if has_mbit or len({row.get("given_round_s") for row in rows}) > 1:
-            rate = figures.figure(mbit)
+            rate = figures.figure(mbit_metric)
         candidates.insert(0, replace(make_load_measure(load, shown), figure=rate))
     for cost in candidates:
         is_counted = all(0 < cost.value(row) < math.inf for row in rows)
-        if cost.is_lower_bound(min(rows, key=cost.value)):  # its whole cost may be the highest
+        if cost.is_lower_bound(min(rows, key=cost.value)):  # its true cost may be higher
             continue
         if is_counted and cost.is_comparable(rows):
             return cost

@@ -1,8 +1,12 @@
 """Turns the metrics that a user has chosen, with `--metric` or `metrics`, into the columns of a
 table.
 
-The manifest has the choice, and each row of a summary repeats it. So the terminal, the page, the
-overview and the CSV file show the same metrics.
+The manifest records the choice, and each row of the results table repeats it. So the terminal, the
+HTML report, the overview plot and the CSV file show the same metrics.
+
+A `Figure` is a metric with its heading (`head`) and unit, and a `Measure` adds the rules for
+testing it. The argument `shown` holds the table's main figures. The *coverage* is the fraction of
+success, such as the fraction of hosts reached.
 """
 
 import math
@@ -24,12 +28,15 @@ from testbed.records.tables import RunTables
 from testbed.spelling import join_words, spell_setting
 
 OTHER = "other"
-"""The kind of a measure that is no time, load or cost, such as a fraction or a number of hops."""
+"""The kind of a measure that is not a time, load or cost, such as a fraction or a number of
+hops."""
 
 _ALPHA = 0.05
-"""The probability of a false difference in any chosen metric or further row of `compare`."""
-_FRACTION_OF_REST = 0.9
-"""The fraction of the remaining error rate that chosen metrics get. `compare` needs the rest."""
+"""The family-wise error rate of the tests in all columns, and of the additional metrics that
+`testbed compare` tests."""
+_CHOSEN_ALPHA_FRACTION = 0.9
+"""The fraction that the chosen metrics get of the error rate that the default columns leave over.
+`testbed compare` needs the rest."""
 
 
 @dataclass(frozen=True)
@@ -42,6 +49,7 @@ class ChosenMeasure(Measure):
         return self.figure.head
 
     def obstacle(self, row: Row) -> str:
+        """Returns why a row has no mean to show; "" if it has one."""
         value = self.value(row)
         if math.isnan(value):
             return "not measured"
@@ -69,20 +77,24 @@ def with_chosen_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:
     """Returns the tables with `names` as the chosen metrics of their manifest."""
     if [*names] == tables.manifest.get("metrics", []):
         return tables
+    # `restate` copies the tables with these changes to their manifest.
     return restate(tables, metrics=[*names])
 
 
 def request_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:
-    """Returns tables that have those of the metrics which are computed only on request, such as
-    `msgs_per_op`. If there are none, returns `tables` itself, which keeps its cached results."""
+    """Returns tables in which these metrics are available, even those that are computed only on
+    request, such as `msgs_per_op`. If no such metric is among them, returns `tables` itself, which
+    keeps its cached results."""
     known = [name for name in names if name in metrics.names()]
     chosen = with_chosen_metrics(tables, known)
+    # A metric's `NEEDS` is a function that says whether it can be computed from some tables.
     needs = [metrics.load(name).NEEDS for name in known]
     return chosen if any(not is_met(tables) and is_met(chosen) for is_met in needs) else tables
 
 
 def check_same_quantity(results: Sequence[RunTables], names: Sequence[str]) -> None:
     """Raises `UsageError` if one of the metrics stands for different quantities in the results."""
+    # `WITH_HOSTS` lists the metrics that measure the time to reach a chosen fraction of the hosts.
     for name in [each for each in names if each in WITH_HOSTS]:
         rows = [row for tables in results for row in cell_summary.summarize_cells(tables)]
         fractions = equal_terms.list_host_shares(name, rows)
@@ -111,6 +123,7 @@ def list_available_metrics(rows: Sequence[Row]) -> list[str]:
 
 def list_claimed(rows: Sequence[Row]) -> list[str]:
     """Returns the metrics with a claimed growth rate or comparison that some row has."""
+    # The field "laws" holds the claimed growth rates.
     claims = (
         (row, each) for row in rows for each in (*row.get("laws", ()), *row.get("comparisons", ()))
     )
@@ -118,34 +131,43 @@ def list_claimed(rows: Sequence[Row]) -> list[str]:
 
 
 def choose_columns(rows: Sequence[Row], shown: Figures, defaults: list[Measure]) -> list[Measure]:
-    """Returns the columns of a table: the chosen metrics and the coverage, or else the `defaults`
-    ones. The metrics of claimed growth rates join them.
+    """Returns the columns of a table: the chosen metrics and the coverage, or else the `defaults`.
+    The metrics of claimed growth rates and comparisons are added.
 
-    A default measure keeps its significance level; the other metrics share what is left of the 5%.
+    A default measure keeps its significance level; the other metrics share what is left of
+    `_ALPHA`.
     """
-    known = {each.figure.metric: each for each in defaults if each.kind != COVERAGE}
+    measures = {each.figure.metric: each for each in defaults if each.kind != COVERAGE}
     chosen, claimed = list_available_metrics(rows), list_claimed(rows)
-    if not chosen and known.keys() >= {*claimed}:
+    if not chosen and measures.keys() >= {*claimed}:
         return defaults
-    chosen = [*dict.fromkeys([*(chosen or known), *claimed])]
-    further = [name for name in chosen if name not in known]
-    rest = _FRACTION_OF_REST * (_ALPHA - sum(known[name].alpha for name in chosen if name in known))
-    for name in further:
-        known[name] = replace(make_measure(name, rows, shown), alpha=rest / len(further))
-    is_stated = shown.topic and shown.topic.best == 1 and shown.topic.metric in chosen
-    coverage = [each for each in defaults if each.kind == COVERAGE and not is_stated]
-    return [*(known[name] for name in chosen), *coverage]
+    chosen = [*dict.fromkeys([*(chosen or measures), *claimed])]
+    added_metrics = [name for name in chosen if name not in measures]
+    remaining_alpha = _CHOSEN_ALPHA_FRACTION * (
+        _ALPHA - sum(measures[name].alpha for name in chosen if name in measures)
+    )
+    for name in added_metrics:
+        measures[name] = replace(
+            make_measure(name, rows, shown), alpha=remaining_alpha / len(added_metrics)
+        )
+    # The coverage needs no column of its own if a chosen metric already shows it.
+    is_coverage_chosen = shown.topic and shown.topic.best == 1 and shown.topic.metric in chosen
+    coverage = [each for each in defaults if each.kind == COVERAGE and not is_coverage_chosen]
+    return [*(measures[name] for name in chosen), *coverage]
 
 
 def make_measure(name: str, rows: Sequence[Row], shown: Figures) -> Measure:
+    # A metric with one value per batch of concurrent runs comes from the routers' counters.
     if metrics.load(name).OF == "batch":
         kind = LOAD
     elif traits(name).kind == "time":
         kind = TIME
     else:
         kind = COST if traits(name).kind in ("cost", "rate") or display(name).cost else OTHER
-    of_bounds = {each.metric: each for each in cheapest_cell.list_bound_figures(rows)}
-    return ChosenMeasure(kind, add_unit(of_bounds.get(name) or figures.figure(name)), name, shown)
+    threshold_figures = {each.metric: each for each in cheapest_cell.list_bound_figures(rows)}
+    return ChosenMeasure(
+        kind, add_unit(threshold_figures.get(name) or figures.figure(name)), name, shown
+    )
 
 
 def add_unit(figure: Figure) -> Figure:
@@ -157,10 +179,11 @@ def add_unit(figure: Figure) -> Figure:
         return replace(figure, head=f"{figure.head} (0..1)")
     noun, _, divisor = unit.partition(" per ")
     has_divisor = bool({"per", "a"} & {*figure.head.split()})
-    lacking = unit if divisor and not has_divisor else noun
-    is_stated = lacking.split()[-1] in figure.head.split() or figure.factor != 1
-    is_stated |= "/s" in figure.head
-    head = figure.head if is_stated else f"{figure.head} ({lacking})"
+    missing_unit = unit if divisor and not has_divisor else noun
+    heading_has_unit = missing_unit.split()[-1] in figure.head.split() or figure.factor != 1
+    heading_has_unit |= "/s" in figure.head
+    head = figure.head if heading_has_unit else f"{figure.head} ({missing_unit})"
+    # `{s}` marks a plural ending, which is dropped after the number 1.
     if noun.endswith("s") and not noun.endswith("ies"):
         noun = noun.removesuffix("s") + "{s}"
     in_sentence = f"{noun} per {divisor}" if divisor else noun
@@ -182,7 +205,8 @@ def name_required_runs(name: str, rows: Sequence[Row]) -> str:
 def describe_lacking_metrics(
     lacking: Sequence[str], rows: Sequence[Row], subject: str = "these runs"
 ) -> str:
-    """Returns a note on metrics that need the same kind of run."""
+    """Returns a note that the runs lack these metrics. All of them must need the same kind of
+    run."""
     noun = "metrics" if len(lacking) > 1 else "metric"
     required = name_required_runs(lacking[0], rows)
     hint = f" (measured only in {required})" if required else ""

@@ -2,6 +2,12 @@
 
 The table, `compare`, the CSV file, the cheapest cell, the plots and users' claims all ask
 `find_mismatches`, so a new rule reaches all of them.
+
+A *partial* cost was counted only until the run ended, because the protocol never stops. A
+*saturated* run measures the load while all hosts gossip. A fault is *late* if it came too late to
+affect a run, for example after the last delivery. `Figures` holds a table's main metrics, and its
+`topic` says what the runs measure: a single multicast (`SINGLE`), a `STREAM` of them, failure
+detection (`MEMBERS`) or bit flips (`FLIPS`).
 """
 
 import math
@@ -21,8 +27,9 @@ ALIKE = 0.1
 """Two means are alike if their difference is significantly less than this fraction of the lower
 one."""
 COVERAGE_ALPHA = 0.05
-"""The error rate of the test for different coverage. Missed hosts are reported in any case."""
-_COSTS_TO_LAST = (
+"""The significance level of the test for different coverage (the fraction of hosts reached). Missed
+hosts are reported even if the difference is not significant."""
+_COSTS_UNTIL_LAST_DELIVERY = (
     "traffic_to_last",
     "sends_to_last_infection",
     "busiest_node",
@@ -78,14 +85,18 @@ def find_mismatches(
         yield Mismatch.IGNORED_RATES
     if faults_distort(rows, shown or figures.of(rows)):
         yield Mismatch.FAULTS
-    short = metric in _COSTS_TO_LAST and len(rows) == 2 and find_lower_coverage(rows)
-    if short and short is min(rows, key=lambda row: figures.figure(metric).mean(row).value):
+    lower_coverage_row = (
+        metric in _COSTS_UNTIL_LAST_DELIVERY and len(rows) == 2 and find_lower_coverage(rows)
+    )
+    if lower_coverage_row and lower_coverage_row is min(
+        rows, key=lambda row: figures.figure(metric).mean(row).value
+    ):
         yield Mismatch.COVERAGE
 
 
 def _counts_unequal_rounds(metric: str, rows: Sequence[Row]) -> bool:
     """Returns whether protocols that do not wait for rounds are timed in rounds of different
-    lengths. The same time is then fewer of the longer rounds."""
+    lengths. The same duration then counts as fewer rounds where the rounds are longer."""
     is_in_rounds = traits(metric).kind == "time" and not equal_terms.is_in_seconds(metric)
     return is_in_rounds and len({r.get("round_s") for r in rows if forwards_on_receipt(r)}) > 1
 
@@ -94,7 +105,7 @@ def rewards_giving_up(metric: str) -> bool:
     """Returns whether a protocol can improve a metric by reaching fewer hosts. Such a metric covers
     only the hosts that were reached, or ends at the last one."""
     is_time = traits(metric).kind == "time" and not traits(metric).is_infinite_if_missed
-    return is_time or metric in (*_COSTS_TO_LAST, "last_hop", "most_hops")
+    return is_time or metric in (*_COSTS_UNTIL_LAST_DELIVERY, "last_hop", "most_hops")
 
 
 def choose_coverage(rows: Sequence[Row]) -> Figures:
@@ -122,25 +133,28 @@ def compare_complete_runs(one: Row, other: Row) -> float:
     if (
         one["nodes"] != other["nodes"]
         or "runs_reaching_all" not in one
+        # `removed` is the mean number of hosts that were dead or cut off.
         or figures.removed(one)
         or figures.removed(other)
-        # The test needs independent runs.
+        # The test needs independent runs, and "draws" marks runs that shared their random faults.
         or any("draws" in cell_row.get_entry(row, "residue") for row in (one, other))
     ):
         return 1.0
+    # The residue is the fraction of hosts that a multicast missed.
     worse, better = sorted((one, other), key=lambda row: -figures.figure("residue").mean(row).value)
-    runs, others = count_valid_runs(better), count_valid_runs(worse)
+    better_runs, worse_runs = count_valid_runs(better), count_valid_runs(worse)
     complete = better["runs_reaching_all"] + worse["runs_reaching_all"]
     ways = sum(
-        math.comb(runs, own) * math.comb(others, complete - own)
-        for own in range(better["runs_reaching_all"], min(runs, complete) + 1)
+        math.comb(better_runs, complete_in_better)
+        * math.comb(worse_runs, complete - complete_in_better)
+        for complete_in_better in range(better["runs_reaching_all"], min(better_runs, complete) + 1)
     )
-    return 2 * ways / math.comb(runs + others, complete)
+    return 2 * ways / math.comb(better_runs + worse_runs, complete)
 
 
 def is_biased(metric: str, row: Row) -> bool:
-    """Returns whether saturated runs counted the packets of a slow timer too often or too
-    seldom."""
+    """Returns whether a load or cost is biased, because the protocol has a timer whose period is
+    long compared with the saturated runs. Its packets are then over- or underrepresented."""
     return "slow_timer" in row and traits(metric).kind in ("cost", "rate", "peak")
 
 
@@ -148,18 +162,19 @@ def faults_struck_equally(candidates: Sequence[Row], shown: Figures) -> bool:
     """Returns whether rows with the same faults lost equally many hosts, and had equally many late
     faults. Otherwise a difference may be due to the faults. Always true for runs about failure
     detection."""
-    tasks = {
+    fault_effects = {
         (row.get("faults"), (figures.removed(row), average_late_faults(row, shown)))
         for row in candidates
     }
-    return len(tasks) == len(dict(tasks)) or shown.topic is figures.MEMBERS
+    return len(fault_effects) == len(dict(fault_effects)) or shown.topic is figures.MEMBERS
 
 
 def faults_distort(rows: Sequence[Row], shown: Figures) -> bool:
     """Returns whether faults came too late or affected the rows unequally, so that a reader would
     mistake their effect for that of a setting."""
-    # A random search has thousands of rows, but the faults strike most of them alike.
-    unlike = {
+    # A random search has thousands of rows, but the faults affect most of them equally. So keep one
+    # row for each distinct effect.
+    distinct_rows = {
         (
             row["nodes"],
             row.get("faults"),
@@ -168,7 +183,9 @@ def faults_distort(rows: Sequence[Row], shown: Figures) -> bool:
         ): row
         for row in rows
     }
-    return any(_faults_distort_pair(*pair, shown) for pair in combinations(unlike.values(), 2))
+    return any(
+        _faults_distort_pair(*pair, shown) for pair in combinations(distinct_rows.values(), 2)
+    )
 
 
 def _faults_distort_pair(one: Row, other: Row, shown: Figures) -> bool:
@@ -206,4 +223,5 @@ def count_runs_with_late_faults(row: Row, shown: Figures) -> dict[tuple[str, str
 def average_late_faults(row: Row, shown: Figures) -> float:
     """Returns the mean number of faults that came too late for a run."""
     late = count_runs_with_late_faults(row, shown).items()
+    # A kind of fault that `lifts` only ends other faults, so it is not counted.
     return sum(runs for (_, kind), runs in late if not KINDS[kind].lifts) / count_valid_runs(row)

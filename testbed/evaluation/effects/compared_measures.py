@@ -2,6 +2,13 @@
 
 A *measure* is a metric that has a column in the results table, with the rules for testing it.
 `compare` uses the same test, so it agrees with the table of a run.
+
+A `Figure` is a metric with its heading (`head`) and unit. The argument `shown` holds the table's
+main figures. Its `topic` says what the runs measure: a single multicast (`SINGLE`), a `STREAM` of
+them, failure detection (`MEMBERS`), the agreement of `REPLICAS`, or only a load, in which case
+`topic.best` is None. The *coverage* (`shown.share`) is the fraction of success, such as the
+fraction of hosts reached, and `shown.is_whole` says whether it is 100%. A *partial* cost was
+counted only until the run ended, because the protocol never stops.
 """
 
 import math
@@ -23,18 +30,19 @@ from testbed.evaluation.rows.figures import Figure, Figures, Mean, count_valid_r
 from testbed.experiment.expect.metric_traits import CORE_TOTALS
 
 TIME, LOAD, COST, MISTAKES, COVERAGE = "time", "load", "cost", "mistakes", "coverage"
+"""The kinds of measure. `MISTAKES` are the false positives of a failure detector."""
 SIGNIFICANT, SAME, NOT_SIGNIFICANT, UNTESTED = "clear", "same", "chance", "untested"
 """The results of a test. Single runs are `UNTESTED`, and so are a few runs without variance."""
 
 FIRST_ALPHA, OTHER_ALPHA = 0.025, 0.02
-"""The probability of a false difference in the first measure, and in all others together.
-`compare` uses the rest of the 5% for its further metrics."""
-_HALF_ALPHA = 0.0025
-"""The error rate of the time to reach half of the hosts. It is additional, so that this column does
-not change the tests of the others."""
+"""The significance levels of the first measure, and of all others together. The family-wise error
+rate is 5%, and `testbed compare` uses the rest of it for its additional metrics."""
+_TIME_TO_HALF_ALPHA = 0.0025
+"""The significance level for the time to reach half of the hosts. It is not taken from the other
+measures' levels, so that this column does not change the tests of the others."""
 
 MISSED = "hosts missed"
-"""The `obstacle` of a time that some run did not reach."""
+"""The reason why a row has no time to show, if some run never reached all hosts."""
 
 ALL_HOSTS = "hosts"
 """The noun for the hosts that a multicast must reach, if faults have removed none."""
@@ -46,7 +54,8 @@ _TIME_NOUNS = {
     "outdated": "the time to agreement",
     "noticed": "the time to detect a failure",
 }
-"""The name of the time, by the metric of a `Topic`."""
+"""The name of the time measure in sentences, keyed by the topic's metric of success. The residue is
+the fraction of hosts that a multicast missed."""
 _FRACTIONS = {
     "residue": "{hosts} reached",
     "delivery_ratio": "multicasts delivered",
@@ -54,7 +63,7 @@ _FRACTIONS = {
     "noticed": "failure reports made",
     "misled": "hosts without wrong data",
 }
-"""What the coverage is a fraction of, by the metric of a `Topic`."""
+"""What the coverage is a fraction of, keyed by the topic's metric of success."""
 
 
 @dataclass(frozen=True)
@@ -65,12 +74,13 @@ class Measure:
     kind: str
     figure: Figure
     noun: str
+    """The measure's name in a sentence, such as "the cost"."""
     shown: Figures
     place: load_metric.Place = load_metric.CORE
     """Where a load is counted."""
     alpha: float = FIRST_ALPHA
     hosts: str = ALL_HOSTS
-    """The hosts that a time to reach all is about."""
+    """For a time to reach all hosts, the noun for the hosts that count, such as "live hosts"."""
 
     def value(self, row: Row) -> float:
         """Returns the row's mean; for the coverage, in percent."""
@@ -78,7 +88,8 @@ class Measure:
 
     @property
     def head(self) -> str:
-        """The heading of its column, with the unit. It is also the `unit` of an effect in JSON."""
+        """The heading of its column, with the unit. The JSON output uses it as the `unit` of a
+        comparison."""
         if self.kind == COVERAGE:
             return self.figure.head
         if self.kind == TIME:
@@ -145,9 +156,10 @@ class Measure:
             return self.shown.is_whole(row)
         if topic is None or topic.best is None or topic is figures.MEMBERS:
             return True
-        is_cut = self.is_lower_bound(row)
+        is_cut_short = self.is_lower_bound(row)
+        # `stopped` counts the runs that were ended at their time limit.
         is_complete = self.shown.share(row) >= 1 - ALIKE and not figures.stopped(row)
-        return is_complete and not is_cut and (self.kind == LOAD or self.value(row) > 0)
+        return is_complete and not is_cut_short and (self.kind == LOAD or self.value(row) > 0)
 
     def find_mismatches(self, rows: Sequence[Row]) -> list[Mismatch]:
         return [*find_mismatches(self.figure.metric, rows, self.shown, self.alpha)]
@@ -162,8 +174,9 @@ class Measure:
 
     def tested_figure(self, rows: Sequence[Row]) -> Figure:
         """Returns the figure on which the test of these rows is run. In emulation, a router has one
-        count for all runs that run concurrently. The senders' traces then show how much the runs
-        vary."""
+        count for all runs that run concurrently. That count has no variance, so the test uses the
+        same load as computed from the senders' traces (`CROSSINGS`), which has one value per
+        run."""
         is_pooled = any(self.figure.mean(row).runs < count_valid_runs(row) for row in rows)
         if self.figure.metric == figures.LOAD and is_pooled and load_metric.has_crossings(rows):
             return figures.figure(load_metric.CROSSINGS)
@@ -184,7 +197,7 @@ class Measure:
             return SIGNIFICANT
         return (
             UNTESTED if result == UNTESTED else NOT_SIGNIFICANT
-        )  # no fraction of missed hosts is negligible
+        )  # never `SAME`, because even a small fraction of missed hosts matters
 
     def is_large(self, one: Row, other: Row) -> bool:
         """Returns whether the higher mean of two rows exceeds the lower by more than 10%; for the
@@ -202,23 +215,27 @@ class Measure:
         above: str = ">",
     ) -> str:
         """Formats the means of rows, joined by `joint`, such as " to ". `unit` appends their unit.
-        With `apart`, means that would look equal get more digits. `above` precedes a lower
-        bound."""
+        With `apart`, means that would look equal get more digits. `above` is the prefix for a value
+        that is only a lower bound."""
         if self.kind == COVERAGE:
             return joint.join(f"{figures.part_of(self.value(row), 100)}%" for row in rows)
-        known = [at for at, row in enumerate(rows) if not self.obstacle(row)]
-        values = [self.value(rows[at]) for at in known]
+        shown_indices = [index for index, row in enumerate(rows) if not self.obstacle(row)]
+        values = [self.value(rows[index]) for index in shown_indices]
         numbers = figures.numbers(values) if apart else map(figures.number, values)
         texts = ["n/a"] * len(rows)
         has_total = equal_terms.mixes_costs(self.figure.metric, rows)
-        for at, number in zip(known, numbers, strict=True):
-            is_partial = has_total and equal_terms.describe_count_end(self.figure.metric, rows[at])
-            texts[at] = (
-                f"{above}{number}" if is_partial or self.is_lower_bound(rows[at]) else number
+        for index, number in zip(shown_indices, numbers, strict=True):
+            is_partial = has_total and equal_terms.describe_count_end(
+                self.figure.metric, rows[index]
+            )
+            texts[index] = (
+                f"{above}{number}" if is_partial or self.is_lower_bound(rows[index]) else number
             )
         if unit:
-            end, own = known[-1] + 1, [rows[at] for at in known]
-            counted = "" if self.mixes_counts(own) else self.figure.counted(own)  # see the caveats
+            end, shown_rows = shown_indices[-1] + 1, [rows[index] for index in shown_indices]
+            counted = (
+                "" if self.mixes_counts(shown_rows) else self.figure.counted(shown_rows)
+            )  # if the rows were counted differently, a separate note says so
             amount = joint.join(texts[:end])
             if self.kind == MISTAKES:  # the subject of the sentence says what is counted
                 amount += f" {display(self.figure.metric).axis_unit}"
@@ -277,7 +294,8 @@ def _choose_multicast_measures(rows: Sequence[Row], shown: Figures) -> list[Meas
     loads = _choose_load_measures(rows, shown)
     found = [*loads, *found] if all(row.get("about_load") for row in rows) else [*found, *loads]
     if cost and cost.metric in CORE_TOTALS.values():
-        # Large payloads and short announcements count alike, so similar counts may differ in bytes.
+        # A count of core packets treats large payloads and short announcements alike, so similar
+        # counts may differ in bytes. Use another cost instead.
         cost = (
             figures.choose_bytes_figure(rows)
             if shown.topic is figures.STREAM
@@ -298,23 +316,24 @@ def _choose_time_to_half(to_all: Measure, rows: Sequence[Row]) -> list[Measure]:
         return []
     figure = replace(figures.figure(metric), unit=to_all.figure.unit)
     noun = f"the time to reach half of the {to_all.hosts}"
-    half = replace(to_all, figure=figure, noun=noun, alpha=_HALF_ALPHA)
-    has_use = any(to_all.obstacle(row) and half.applies(row) for row in rows)
-    return [half] if has_use else []
+    half = replace(to_all, figure=figure, noun=noun, alpha=_TIME_TO_HALF_ALPHA)
+    is_needed = any(to_all.obstacle(row) and half.applies(row) for row in rows)
+    return [half] if is_needed else []
 
 
 def _choose_detector_measures(
     rows: Sequence[Row], shown: Figures, *, times: bool = True
 ) -> list[Measure]:
-    """Returns the detection times, mistakes and cost of failure detectors. Mistakes are a count if
-    all cells have one size and duration, and otherwise a rate."""
+    """Returns the detection times, mistakes and cost of failure detectors. The mistakes (false
+    positives, or "false convictions") are a count if all cells have one size and duration, and
+    otherwise a rate."""
     nouns = {
         "seconds_to_last_notice": (TIME, _TIME_NOUNS["noticed"]),
         _PAUSE_NOTICE: (TIME, "the time to declare a paused host failed"),
     }
     mistakes = {"false_convictions": (MISTAKES, "the number of false positives")}
-    is_counted = len({(row["nodes"], row.get("duration_s")) for row in rows}) == 1
-    if not is_counted and any("false_conviction_rate" in row for row in rows):
+    has_equal_runs = len({(row["nodes"], row.get("duration_s")) for row in rows}) == 1
+    if not has_equal_runs and any("false_conviction_rate" in row for row in rows):
         mistakes = {"false_conviction_rate": (MISTAKES, "the false positive rate")}
     nouns = (nouns if times else {}) | mistakes | {"sent_bytes_per_second": (COST, "the cost")}
     found = [Measure(kind, figures.figure(m), noun, shown) for m, (kind, noun) in nouns.items()]
@@ -338,7 +357,7 @@ def make_load_measure(load: load_metric.Load, shown: Figures) -> Measure:
 
 def compare_means(one: Mean, other: Mean, alpha: float) -> str:
     """Tests whether two means differ, and returns `SIGNIFICANT`, `SAME`, `NOT_SIGNIFICANT` or
-    `UNTESTED`. `alpha` is for both directions together."""
+    `UNTESTED`. `alpha` is the two-sided significance level."""
     low, high = sorted((one, other), key=lambda mean: mean.value)
     if not (low.is_testable and high.is_testable):
         return UNTESTED
@@ -353,11 +372,14 @@ def compute_ratio_interval(
     means: Sequence[float], variances: Sequence[float], half_width: float
 ) -> tuple[float, float]:
     """Returns Fieller's interval of the second mean over the first: all r for which
-    `second - r * first` may be 0. `half_width` is that of the interval of their difference, which
-    is the case r = 1."""
+    `second - r * first` may be 0. `half_width` is half the width of the confidence interval of
+    their difference, which is the case r = 1."""
     first, second = means
     fraction = variances[0] / sum(variances) if sum(variances) else 0.5
-    of_first, of_second = fraction * half_width**2, (1 - fraction) * half_width**2
-    a, b, c = first**2 - of_first, first * second, second**2 - of_second
+    first_margin_squared, second_margin_squared = (
+        fraction * half_width**2,
+        (1 - fraction) * half_width**2,
+    )
+    a, b, c = first**2 - first_margin_squared, first * second, second**2 - second_margin_squared
     root = math.sqrt(max(0.0, b * b - a * c))
     return c / (b + root) if c > 0 else 0.0, (b + root) / a if a > 0 else math.inf

@@ -1,4 +1,9 @@
-"""Compares the rows that measure the same kind of run: along each setting, and with a baseline."""
+"""Compares the rows that measure the same kind of run: along each setting, and with a baseline.
+
+A *line* is one comparison: of the cells along an axis (a varied setting), or of two protocols. A
+*measure* is a metric that has a column in the table, and an *effect* is its change in one line. The
+*headline* is the summary in sentences that accompanies the table.
+"""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -21,7 +26,8 @@ from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.figures import Figures
 
 _MAX_HEADLINE_LINES = 10
-"""If the comparisons and their headings number more, the headline states only a selection."""
+"""The maximum number of comparisons and headings that the headline states in full. If there are
+more, it states only a selection."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -32,10 +38,12 @@ class Table:
     swept: Sequence[str]
     """The settings that a sweep has varied."""
     kind: str
-    """A label that marks saturated runs, if a script has saved several kinds of run; else ""."""
+    """A label that marks saturated runs (load measurements in which all hosts gossip), if a script
+    has saved several kinds of run; else ""."""
     is_paired: bool
     """Whether the second half of the rows is compared with the first half, as in `compare`."""
     shown: Figures
+    """The main metrics of these rows: their success rate, time and cost."""
     cells: Sequence[TableCell]
     """The cells that have a result to compare."""
     failed: Sequence[TableCell]
@@ -69,7 +77,8 @@ class Table:
 
     @cached_property
     def default_lines(self) -> Sequence[CellComparison]:
-        """The comparisons in the default measures, which JSON lists before the chosen ones."""
+        """The comparisons in the default measures. The JSON output lists them before those in the
+        user's chosen metrics."""
         rows = self.rows
         if not chosen_metrics.list_available_metrics(rows):
             return self.lines

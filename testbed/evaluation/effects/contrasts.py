@@ -1,8 +1,12 @@
 """Tests how each measure changes along a series of cells, or between two protocols.
 
 Nothing is ranked. A ratio, a growth rate or a peak is stated only if a test has shown the
-difference. The comparisons along one setting share the error rate of each measure by Holm's
+difference. The comparisons along one setting share the significance level of each measure by Holm's
 procedure.
+
+A *measure* is a metric that has a column in the results table. An `axis` is a varied setting, and a
+`line` is the series of cells along it, or the comparison of those cells. Its *ends* are its first
+and last cell.
 """
 
 import math
@@ -41,13 +45,16 @@ class MeasureEffect:
     tests: int = 1
     """The number of tests that share the measure's error rate."""
     shape: str = ""
-    """A growth rate, or the place of a peak or a dip. Without `cells`, the reason."""
+    """The shape of the series in words: a growth rate, or the position of a peak or a dip. If
+    `cells` is empty, the reason why nothing was tested."""
     part: str = ""
-    """The span of the `cells`, if they are not the ends of their line."""
+    """The range that `cells` cover, such as "from 8 to 32 hosts", if that is only a part of the
+    series; otherwise ""."""
     with_ends: Sequence[TableCell] = ()
-    """With a `part`: the `cells` and the ends, so that the means agree with the heading."""
+    """If `part` is set, the `cells` together with the ends of the whole series. Their means are
+    shown, because the comparison's heading names the whole range."""
     untestable: Sequence[TableCell] = ()
-    """Without `cells`, the cells whose means are shown, although they may not be tested."""
+    """If `cells` is empty, the cells whose means are shown although they cannot be tested."""
 
     @property
     def shown(self) -> Sequence[TableCell]:
@@ -59,8 +66,8 @@ class MeasureEffect:
 
     @property
     def is_constant(self) -> bool:
-        is_whole = bool(self.cells) and not self.part
-        return is_whole and all(math.isclose(x, self.values[0]) for x in self.values)
+        covers_series = bool(self.cells) and not self.part
+        return covers_series and all(math.isclose(x, self.values[0]) for x in self.values)
 
     @property
     def ratio(self) -> float:
@@ -79,7 +86,8 @@ class MeasureEffect:
     @property
     def interval(self) -> tuple[float, float]:
         """Fieller's interval of the `ratio`, at the level of the test; NaN without a test or a
-        ratio, for the coverage, and if a mean has no interval."""
+        ratio, for the coverage (such as the fraction of hosts reached), and if a mean has no
+        interval."""
         if self.result == UNTESTED or math.isnan(self.ratio) or self.measure.kind == COVERAGE:
             return math.nan, math.nan
         ends = [self.measure.figure.mean(self.cells[at].row).estimate for at in (0, -1)]
@@ -91,6 +99,7 @@ class MeasureEffect:
 
     @property
     def level(self) -> float:
+        """The confidence level of the test, after the correction for multiple comparisons."""
         return 1 - self.measure.alpha / self.tests
 
     @property
@@ -111,11 +120,12 @@ class CellComparison:
     cells: Sequence[TableCell]
     name: str
     span: str
-    """`from 8 to 64 hosts`, or `against push`."""
+    """What was varied or compared, in words: `from 8 to 64 hosts`, or `against push`."""
     conditions: str
     effects: Sequence[MeasureEffect]
     is_typical: bool
-    """Whether the other settings have their typical values."""
+    """Whether the other settings have their typical values: the largest size, and the middle value
+    of any other numeric setting."""
 
     @property
     def heading(self) -> str:
@@ -125,11 +135,13 @@ class CellComparison:
     def between_ends(self) -> CellComparison:
         """This comparison with each effect taken between its first and last cell."""
         ends, effects = [self.cells[0], self.cells[-1]], [*self.effects]
-        for at, effect in enumerate(effects):
+        for index, effect in enumerate(effects):
             if effect.part or effect.verdict in _EXTREMES:
-                whole = _find_effect(effect.measure, self.axis, ends, effect.tests)
-                is_level = whole.result == SAME  # but the cells between the ends differ
-                effects[at] = replace(whole, result=NOT_SIGNIFICANT) if is_level else whole
+                end_to_end = _find_effect(effect.measure, self.axis, ends, effect.tests)
+                are_ends_alike = end_to_end.result == SAME  # but the middle cells differ
+                effects[index] = (
+                    replace(end_to_end, result=NOT_SIGNIFICANT) if are_ends_alike else end_to_end
+                )
         return replace(self, effects=effects)
 
 
@@ -159,21 +171,21 @@ def compare_cells(
         for cells, *effects in zip(compared, *columns, strict=True)
     ]
     lines = _drop_implied_comparisons(lines)
-    return [line for alike in group_by(lines, lambda line: line.heading) for line in alike]
+    return [line for group in group_by(lines, lambda line: line.heading) for line in group]
 
 
 def find_effects(
     measure: Measure, axis: str, compared: Sequence[Sequence[TableCell]]
 ) -> list[MeasureEffect]:
     """Tests one measure in each list of cells, with Holm's correction."""
-    tests, before = len(compared), -1
+    tests, previous_tests = len(compared), -1
     while (
-        tests != before
+        tests != previous_tests
     ):  # a test that has found a difference passes its part of the error rate on
-        column = [_find_effect(measure, axis, cells, tests) for cells in compared]
-        undecided = sum(effect.result in (NOT_SIGNIFICANT, SAME) for effect in column)
-        tests, before = min(tests, max(1, undecided)), tests
-    return column
+        effects = [_find_effect(measure, axis, cells, tests) for cells in compared]
+        undecided = sum(effect.result in (NOT_SIGNIFICANT, SAME) for effect in effects)
+        tests, previous_tests = min(tests, max(1, undecided)), tests
+    return effects
 
 
 def _drop_implied_comparisons(lines: Sequence[CellComparison]) -> list[CellComparison]:
@@ -222,21 +234,24 @@ def _find_effect(
 def _make_untested_effect(measure: Measure, line: Sequence[TableCell]) -> MeasureEffect:
     """Returns an effect that only shows the means of the ends and of any extreme between them, with
     the reason why there is no test."""
-    known = [cell for cell in line if not measure.obstacle(cell.row)]
-    if not known:
+    # An obstacle is the reason why a row has no mean to show.
+    cells_with_mean = [cell for cell in line if not measure.obstacle(cell.row)]
+    if not cells_with_mean:
         return MeasureEffect(measure, shape=max(measure.obstacle(cell.row) for cell in line))
     ends = (line[0], line[-1])
-    extremes = (pick(known, key=lambda cell: measure.value(cell.row)) for pick in (min, max))
+    extremes = (
+        pick(cells_with_mean, key=lambda cell: measure.value(cell.row)) for pick in (min, max)
+    )
     extremes_found = [
         cell
         for cell in extremes
-        if all(measure.is_large(cell.row, end.row) for end in ends if end in known)
+        if all(measure.is_large(cell.row, end.row) for end in ends if end in cells_with_mean)
     ]
     shown = [cell for cell in line if cell in (*ends, *extremes_found)]
     is_biased = any(measure.is_biased(cell.row) for cell in line)
     reason = max(measure.obstacle(c.row) for c in shown) or (UNRELIABLE if is_biased else NO_TEST)
     is_comparable = measure.is_comparable(
-        [cell.row for cell in known if not measure.is_biased(cell.row)]
+        [cell.row for cell in cells_with_mean if not measure.is_biased(cell.row)]
     )
     return MeasureEffect(
         measure, shape=reason if is_comparable else NOT_COMPARABLE, untestable=shown
@@ -315,8 +330,11 @@ def _find_growth_rate(
 ) -> MeasureEffect | None:
     """Returns the effect with its growth rate, or as flat, if a series of sizes shows either."""
     measure = ends.measure
+    # The field "laws" holds the growth rates that the user claims.
     claims = [each for cell in cells for each in cell.row.get("laws", ())]
     claims = [each for each in claims if each["metric"] == measure.figure.metric]
+    # "blocks" rule out any verdict, "doubts" rule out support, and "unfired_timer" names a timer of
+    # the protocol that was not due during the runs.
     is_unreliable = any(
         each["blocks"] or each["doubts"] or each["unfired_timer"] for each in claims
     )
@@ -341,9 +359,11 @@ def _find_deviating_middle(ends: MeasureEffect, cells: Sequence[TableCell]) -> M
     if the two ends are alike, but some middle cell may differ from them; otherwise it returns
     None."""
     measure, (first, *middle, last) = ends.measure, cells
-    unlike = [cell for cell in middle if measure.test(first.row, cell.row) != SAME]
-    if not (unlike and (ends.result == SAME or ends.is_constant)):
+    deviating = [cell for cell in middle if measure.test(first.row, cell.row) != SAME]
+    if not (deviating and (ends.result == SAME or ends.is_constant)):
         return None
-    farthest = max(unlike, key=lambda cell: abs(measure.value(cell.row) - measure.value(first.row)))
+    farthest = max(
+        deviating, key=lambda cell: abs(measure.value(cell.row) - measure.value(first.row))
+    )
     result = NOT_SIGNIFICANT if ends.result == SAME else ends.result
     return replace(ends, cells=[first, farthest, last], result=result)

@@ -1,13 +1,13 @@
 """Tests the differences between two groups of runs, for `testbed compare`.
 
 Each metric of each pair of cells gets a ratio, a difference, intervals and a verdict. The test is
-Welch's on the means of runs, and the probability of any false difference is below 5%. The measures
-of the results table keep their own tests, and the other metrics share the rest of the 5% by Holm's
-procedure. Each interval has the level of its test, so it agrees with the verdict.
+Welch's on the means of runs, and the family-wise error rate is below 5%. The metrics that have a
+column in the results table keep that table's tests, and the other metrics share the rest of the 5%
+by Holm's procedure. Each interval has the level of its test, so it agrees with the verdict.
 
 In emulation, a router has one count for all concurrent runs. A difference of such single counts is
-shown, but not tested. Nor is a total against a partial cost, or a time in seconds if the testbed
-has chosen different round lengths.
+shown, but not tested. Nor is a total cost compared with a partial one (of a protocol that was still
+sending when the run ended), or a time in seconds if the testbed has chosen different round lengths.
 """
 
 import math
@@ -81,13 +81,15 @@ class Difference:
     """The adjusted p-value of the test that the means are equal."""
     verdict: str
     more_runs: int = 0
-    """How many more runs of each would decide an open difference, if they are like these."""
+    """The estimated number of further runs per group that would decide an open (inconclusive)
+    difference."""
     level: float = 1 - ALPHA
     """The level of the interval from `low` to `high`."""
     note: str = ""
-    """Until when a partial cost was counted, or the rounds behind a time in seconds."""
+    """A remark for the reader, such as until when a partial cost was counted, or the round lengths
+    on which a time in seconds depends."""
     comparable: bool = True
-    """Whether the two means are on equal terms. If not, they are not tested."""
+    """Whether the two means were measured in the same way. If not, they are not tested."""
     ratio: float = math.nan
     """`second` over `first`; NaN if `first` is not positive."""
     ratio_low: float = math.nan
@@ -162,7 +164,7 @@ def compare_groups(one: Group, other: Group, metrics: Sequence[str] = ()) -> Gro
             [each.metric for each in choose_default_columns(rows)],
             choose_load_metrics(rows),
         )
-        if load_metric.CROSSINGS in loads:  # the same load, with an interval
+        if load_metric.CROSSINGS in loads:  # the core load from traces, which has an interval
             shown = [name for name in shown if name != figures.LOAD]
         metrics = [*dict.fromkeys([*chosen_metrics.list_available_metrics(rows), *shown, *loads])]
         metrics = [name for name in metrics if len(equal_terms.list_host_shares(name, rows)) < 2]
@@ -251,7 +253,8 @@ def _make_pair_table(
     if not any(map(figures.has_result, (*firsts, *seconds))):
         return None, {}
     if any(a.get("settings") == b.get("settings") for a, b in zip(firsts, seconds, strict=True)):
-        # Only the name of its result can tell such a row from its counterpart.
+        # Two paired rows have the same settings, so add the name of each row's result to tell them
+        # apart.
         firsts, seconds = (
             [cell_row.merge(row, {"settings": {**row["settings"], "run": label}}) for row in side]
             for side, label in zip((firsts, seconds), labels, strict=True)
@@ -275,57 +278,79 @@ def _test_pairs(
     and the other tests share the rest of the error rate."""
     samples = [_collect_samples(group, wanted) for group in groups]
     cut_short = {name: [_find_cut_short_cells(g, name) for g in groups] for name in wanted}
-    gaps, values, terms = {}, {}, {}
+    differences, sample_pairs, comparability = {}, {}, {}
     for key in product(pairs, wanted):
         pair, name = key
-        one, other = (own.get((r["cell"], name)) for own, r in zip(samples, pair.rows, strict=True))
+        one, other = (
+            group_samples.get((r["cell"], name))
+            for group_samples, r in zip(samples, pair.rows, strict=True)
+        )
         if one is not None and other is not None:
             sides = zip(groups, label_sides(groups), pair.rows, strict=True)
             rows: list[Row] = [{**row, "protocol": g.protocol or s} for g, s, row in sides]
-            is_cut = any(r["cell"] in cells for r, cells in zip(rows, cut_short[name], strict=True))
-            terms[key] = _assess_comparability(name, rows, is_cut_short=is_cut)
-            values[key], gaps[key] = (
+            is_cut_short = any(
+                r["cell"] in cells for r, cells in zip(rows, cut_short[name], strict=True)
+            )
+            comparability[key] = _assess_comparability(name, rows, is_cut_short=is_cut_short)
+            sample_pairs[key], differences[key] = (
                 (one, other),
-                _estimate_difference(one.estimate, other.estimate, terms[key]["comparable"]),
+                _estimate_difference(
+                    one.estimate, other.estimate, comparability[key]["comparable"]
+                ),
             )
             for group, row in zip(groups, pair.rows, strict=True):
-                gaps[key] = between_groups.add_idle_error(
-                    gaps[key], name, group.tables, row["cell"]
+                # An external program's load is net of its idle traffic, whose estimate has an error
+                # too.
+                differences[key] = between_groups.add_idle_error(
+                    differences[key], name, group.tables, row["cell"]
                 )
-    p_values = {key: gap.p_outside(0, 0) for key, gap in gaps.items() if not math.isnan(gap.se)}
+    p_values = {
+        key: difference.p_outside(0, 0)
+        for key, difference in differences.items()
+        if not math.isnan(difference.se)
+    }
+    # A `Step` is the outcome of one test in Holm's procedure: its level, its adjusted p-value, and
+    # whether it rejects.
     steps = {
         key: estimates.Step(alpha, min(1.0, p_values[key] * ALPHA / alpha), differ)
         for key, (alpha, differ) in table_tests.items()
         if key in p_values
     }
-    # As in Holm's procedure, a test that has found a difference passes on its error rate.
-    rest = ALPHA - sum(step.alpha for step in steps.values() if not step.rejected)
+    # As in Holm's procedure, a test that has found a difference passes its significance level on to
+    # the other tests.
+    remaining_alpha = ALPHA - sum(step.alpha for step in steps.values() if not step.rejected)
     further = {key: p for key, p in p_values.items() if key not in steps}
-    holm = estimates.holm([*further.values()], len(further), rest)
+    holm = estimates.holm([*further.values()], len(further), remaining_alpha)
     for key, step in zip(further, holm, strict=True):
-        steps[key] = step._replace(p=min(1.0, step.p * ALPHA / rest))
+        steps[key] = step._replace(p=min(1.0, step.p * ALPHA / remaining_alpha))
     untested = estimates.Step(ALPHA, 1, False)
     return [
-        replace(_make_difference(*key, *values[key], gap, steps.get(key, untested)), **terms[key])
-        for key, gap in gaps.items()
+        replace(
+            _make_difference(*key, *sample_pairs[key], difference, steps.get(key, untested)),
+            **comparability[key],
+        )
+        for key, difference in differences.items()
     ]
 
 
 def _collect_samples(group: Group, wanted: Sequence[str]) -> dict[tuple[int, str], _Sample]:
     """Summarizes the valid runs or batches, by cell and metric. A metric is left out of a
-    cell where it has an infinite value, or fewer than two runs and samples."""
+    cell where it has an infinite value, or where there are fewer than two runs and fewer than two
+    samples."""
     samples = {}
-    for frame, of in (
+    for frame, level in (
         (metrics.per_run(group.tables), "run"),
         (metrics.per_batch(group.tables), "batch"),
     ):
-        names = [name for name in wanted if of == metrics.load(name).OF and name in frame]
+        names = [name for name in wanted if level == metrics.load(name).OF and name in frame]
         for cell, rows in frame[~frame["voided"].astype(bool)].groupby("cell"):
             for name in names:
-                if of == "batch":
+                if level == "batch":
                     values = independent_runs.make_samples(group.tables, rows.index, rows[name])
                     runs = rows.loc[rows[name].notna(), "runs"].sum()
                 else:
+                    # Runs that shared their random faults are not independent, so they become one
+                    # sample.
                     values = independent_runs.merge_draws(group.tables, rows["run"], rows[name])
                     runs = rows[name].count()
                 if max(runs, len(values)) >= MIN_RUNS and np.isfinite(values).all():
@@ -350,7 +375,8 @@ def _has_infinite_value(group: Group, name: str) -> bool:
 
 
 def _find_cut_short_cells(group: Group, name: str) -> set[int]:
-    """Returns the cells with a valid run whose value could still have grown."""
+    """Returns the cells with a valid run that ended too early, so that its value of the metric is
+    only a lower bound (right-censored)."""
     runs = metrics.per_run(group.tables)
     runs = runs[~runs["voided"].astype(bool)]
     if name not in runs:
@@ -369,7 +395,7 @@ def _assess_comparability(
         return {"note": Mismatch.IGNORED_RATES.value, "comparable": False}
     if is_cut_short or any(equal_terms.is_lower_bound(metric, row) for row in pair):
         return {"note": "horizon_rounds cut the count short", "comparable": False}
-    words = figures.figure(metric).counted(pair)
+    count_end_text = figures.figure(metric).counted(pair)
     mismatch = next(find_mismatches(metric, pair, alpha=ALPHA), None)
     fractions = equal_terms.list_host_shares(metric, pair)
     hosts = f"to {fractions[0]} of the hosts" if len(fractions) == 1 else ""
@@ -380,11 +406,13 @@ def _assess_comparability(
     if any(equal_terms.omits_backlog(metric, row) for row in pair):
         return {"note": "bytes were still queued at the end", "comparable": False}
     if mismatch:
-        note = f"{mismatch} {words}" if mismatch is Mismatch.PARTIAL_COST else mismatch.value
+        note = (
+            f"{mismatch} {count_end_text}" if mismatch is Mismatch.PARTIAL_COST else mismatch.value
+        )
         return {"note": note, "comparable": False}
     if metric == load_metric.CROSSINGS:
         return {"note": load_metric.describe_crossings(pair), "comparable": True}
-    return {"note": f"counted {words}" if words else hosts, "comparable": True}
+    return {"note": f"counted {count_end_text}" if count_end_text else hosts, "comparable": True}
 
 
 def _estimate_difference(one: Estimate, other: Estimate, comparable: bool = True) -> Estimate:
@@ -404,9 +432,11 @@ def _make_difference(
     step: estimates.Step,
 ) -> Difference:
     interval = estimate.interval(1 - step.alpha)
-    word = _classify_difference(interval, one.estimate.value, step.rejected)
-    half, margin = (interval.high - interval.low) / 2, ALIKE * abs(one.estimate.value)
-    more = estimates.extra_runs_to_decide(min(one.runs, other.runs), estimate.value, half, margin)
+    verdict = _classify_difference(interval, one.estimate.value, step.rejected)
+    half_width, margin = (interval.high - interval.low) / 2, ALIKE * abs(one.estimate.value)
+    extra_runs = estimates.extra_runs_to_decide(
+        min(one.runs, other.runs), estimate.value, half_width, margin
+    )
     return Difference(
         metric=name,
         unit=metrics.load(name).UNIT,
@@ -419,17 +449,17 @@ def _make_difference(
         low=interval.low,
         high=interval.high,
         p=step.p,
-        verdict=word,
-        more_runs=more if word == OPEN else 0,
+        verdict=verdict,
+        more_runs=extra_runs if verdict == OPEN else 0,
         level=1 - step.alpha,
-        **_compute_ratio_fields(one.estimate, other.estimate, half),
+        **_compute_ratio_fields(one.estimate, other.estimate, half_width),
     )
 
 
 def _compute_ratio_fields(one: Estimate, other: Estimate, half_width: float) -> dict[str, Any]:
     """Returns the fields for the ratio of two means; none unless the first is positive and the
-    second is not negative. `half_width` is that of their difference; if it is NaN, the ratio has no
-    interval."""
+    second is not negative. `half_width` is half the width of the interval of their difference; if
+    it is NaN, the ratio has no interval."""
     first, second = one.value, other.value
     if first <= 0 or second < 0:
         return {}

@@ -1,7 +1,8 @@
-"""Tests whether the saves of a script that share one row differ from each other.
+"""Tests whether runs that a script saved at different times, but for the same cell, differ.
 
-It uses the test of Kruskal and Wallis. That test needs only ranks, so a run that never reached all
-hosts counts as the slowest.
+A *save* is the set of runs that one call of `gossip.save` stored. Saves with the same settings are
+pooled in one row of the results table, which is misleading if they differ. The Kruskal-Wallis test
+needs only ranks, so a run that never reached all hosts counts as the slowest.
 """
 
 from collections.abc import Iterator, Sequence
@@ -16,7 +17,7 @@ from testbed.evaluation.rows import figures
 from testbed.records.tables import RunTables
 
 _ALPHA = 0.01
-"""The probability that a result whose saves are alike is reported to have differing saves."""
+"""The family-wise significance level of the tests on all cells and metrics of a result."""
 
 
 class DifferingSaves(NamedTuple):
@@ -29,7 +30,8 @@ class DifferingSaves(NamedTuple):
 
 def find_differing_saves(tables: RunTables, runs_before: Sequence[int]) -> DifferingSaves | None:
     """Returns the most significant difference between the saves of one cell; None if there is no
-    significant one. For each save, `runs_before` has the last run that was stored before it."""
+    significant one. For each save, `runs_before` has the number of the last run that was stored
+    before it."""
     tests = [*_test_cells(tables, runs_before)] if len(runs_before) > 1 else []
     return min(tests) if tests and min(tests).p < _ALPHA / len(tests) else None
 
@@ -40,14 +42,16 @@ def _test_cells(tables: RunTables, runs_before: Sequence[int]) -> Iterator[Diffe
     runs = runs[~runs["voided"].astype(bool)].set_index("run")
     runs = runs.reindex(columns=["cell", "kind", "rounds_to_all", "residue"])
     loads = batches.reindex(columns=["first_run", figures.LOAD]).groupby("first_run").mean()
-    for cell, own in runs.join(loads).groupby("cell"):
-        is_saturated = own["kind"].iloc[0] == "saturated"
+    for cell, cell_runs in runs.join(loads).groupby("cell"):
+        # A saturated run measures only the load. For other runs, test the time to reach all hosts,
+        # and the residue (the fraction of hosts missed).
+        is_saturated = cell_runs["kind"].iloc[0] == "saturated"
         for metric in [figures.LOAD] if is_saturated else ["rounds_to_all", "residue"]:
-            ranks = own[metric].dropna().rank()
+            ranks = cell_runs[metric].dropna().rank()
             by_save = ranks.groupby(pd.Index(np.searchsorted(runs_before, ranks.index)))
             if by_save.ngroups > 1 and ranks.var() > 0:
-                gaps = by_save.mean() - ranks.mean()
-                statistic = (by_save.size() * gaps**2).sum() / ranks.var()
+                rank_deviations = by_save.mean() - ranks.mean()
+                statistic = (by_save.size() * rank_deviations**2).sum() / ranks.var()
                 p = float(scipy.special.chdtrc(by_save.ngroups - 1, statistic))
-                saves = sorted(gaps.sort_values().index[[0, -1]])
+                saves = sorted(rank_deviations.sort_values().index[[0, -1]])
                 yield DifferingSaves(p, int(str(cell)), metric, saves)

@@ -25,30 +25,40 @@ def choose_group(tables: RunTables, name: str) -> Group:
             raise UsageError(f"the run has no protocol {name}; {suggest_names(name, known)}")
         return Group(name, tables, name)
     rows = cell_summary.summarize_cells(tables)
-    # A text such as `access` is there as a whole, and also as its numbers: `access.delay_ms`.
+    # A compound setting such as `access` can be selected by its whole text, and also by each of its
+    # numeric fields, such as `access.delay_ms`.
     settings = [
         {
             key.replace(" ", "."): value
-            for key, value in (row["parameters"] | row["fault_settings"] | own).items()
+            for key, value in (row["parameters"] | row["fault_settings"] | cell_settings).items()
         }
-        for row, own in zip(rows, row_settings.find_all_differences(rows), strict=True)
+        for row, cell_settings in zip(rows, row_settings.find_all_differences(rows), strict=True)
     ]
-    varied = row_settings.list_differing([{key: str(own[key]) for key in own} for own in settings])
+    varied = row_settings.list_differing(
+        [{key: str(cell_settings[key]) for key in cell_settings} for cell_settings in settings]
+    )
     # `--set` also takes longer keys, such as `protocol.push.fan_out` and `run.check_ms`.
-    ends = (setting, ".".join(setting.split(".")[-2:]))
-    key = next((end for end in ends if end in varied), setting.rpartition(".")[2])
+    key_candidates = (setting, ".".join(setting.split(".")[-2:]))
+    key = next(
+        (candidate for candidate in key_candidates if candidate in varied),
+        setting.rpartition(".")[2],
+    )
     if key not in varied:
         remedy = suggest_names(setting, varied) if varied else "it has only one cell"
         raise UsageError(f"{name}: the run did not vary {setting}; {remedy}{advise_label(rows)}")
-    having = [(row, own[key]) for row, own in zip(rows, settings, strict=True) if key in own]
+    rows_and_values = [
+        (row, cell_settings[key])
+        for row, cell_settings in zip(rows, settings, strict=True)
+        if key in cell_settings
+    ]
     cells = [
         row["cell"]
-        for row, value in having
+        for row, value in rows_and_values
         if text_matches_value(text, value)
         or (key == "faults" and text_matches_value(text, row["faults"]))
     ]
     if not cells:
-        values = dict.fromkeys(row_settings.format_value(value) for _, value in having)
+        values = dict.fromkeys(row_settings.format_value(value) for _, value in rows_and_values)
         raise UsageError(f"{name}: the run has no such cell; choose from {', '.join(values)}")
     return Group(f"{key} = {text}", tables, cells=cells)
 
@@ -57,7 +67,8 @@ LABEL_ADVICE = 'to tell a script\'s conditions apart, give each save a label, as
 
 
 def advise_label(rows: Sequence[Row]) -> str:
-    """Returns the end of an error about an unknown setting; "" unless a script made the rows."""
+    """Returns advice to append to an error about an unknown setting; "" unless a script made the
+    rows. A *save* is one call of `gossip.save` in that script."""
     return f"; {LABEL_ADVICE}" if any(row.get("live") for row in rows) else ""
 
 

@@ -1,5 +1,12 @@
 """Chooses the figures that describe some rows, and finds the rows that lack them or missed
-hosts."""
+hosts.
+
+A *figure* is a metric with its heading and unit. The argument `shown` holds the figures for
+success, time and cost. Its `topic` says what the runs measure: a single multicast (`SINGLE`), a
+`STREAM` of them, failure reports (`MEMBERS`), bit flips (`FLIPS`), or only a load, in which case
+`topic.best` is None. `shown.share` is a row's fraction of success, and `shown.is_whole` says
+whether that is 100%.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -10,9 +17,9 @@ from testbed.evaluation.rows.figures import Figures, count_valid_runs
 
 
 def choose_figures(rows: Sequence[Row]) -> Figures:
-    """Returns the figures that a headline states. If the topic is flipped bits or failure reports,
-    but no row has usable figures on it and some row missed hosts, the topic becomes the missed
-    hosts."""
+    """Returns the figures that the summary sentences state. If the topic is flipped bits or failure
+    reports, but no row has usable figures on it and some row missed hosts, the topic becomes the
+    missed hosts."""
     shown, rows = figures.of(rows), [*filter(figures.has_result, rows)]
     if shown.topic is None:  # a cell without a receiver has no fraction of deliveries
         shown = figures.of(rows := [*filter(figures.has_receiver, rows)] or rows)
@@ -22,7 +29,8 @@ def choose_figures(rows: Sequence[Row]) -> Figures:
             shown, time=figures.of(timed).time if figures.of(timed).topic is shown.topic else None
         )
     is_stream = all(map(cell_row.is_stream, rows))
-    # In a stream about membership, a host that is away is not meant to get the multicasts.
+    # In a stream about membership, a host that is dead or cut off is not meant to get the
+    # multicasts.
     topics = (figures.FLIPS,) if is_stream else (figures.FLIPS, figures.MEMBERS)
     if shown.topic not in topics or figures.has_detection_only(rows):
         return shown
@@ -38,19 +46,26 @@ def has_figures(row: Row, shown: Figures) -> bool:
     if, for example, faults left no receiver."""
     if cell_row.is_detector(row) or shown.topic is None:
         return cell_row.is_detector(row)
-    is_of_minority = 2 * figures.figure(shown.topic.metric).mean(row).runs <= count_valid_runs(row)
+    # The metric of success has a value in at most half of the valid runs.
+    is_from_few_runs = 2 * figures.figure(shown.topic.metric).mean(row).runs <= count_valid_runs(
+        row
+    )
     if shown.topic is figures.MEMBERS:  # a detector is right to ignore short outages
-        # Of a single multicast with hosts that were only cut off, the missed hosts say more.
-        away = figures.removed(row) if cell_row.is_stream(row) else figures.hosts("dead", row)
-        is_due = away and row.get("runs_with_reports_due")
-        return shown.is_whole(row) or bool(is_due and not is_of_minority)
-    if shown.topic.best is None:  # a protocol without load had nothing to send, or no path
+        # For a single multicast, count only dead hosts. If hosts were merely cut off, the number of
+        # missed hosts is more informative than the failure reports.
+        failed_hosts = (
+            figures.removed(row) if cell_row.is_stream(row) else figures.hosts("dead", row)
+        )
+        has_reports_due = failed_hosts and row.get("runs_with_reports_due")
+        return shown.is_whole(row) or bool(has_reports_due and not is_from_few_runs)
+    if shown.topic.best is None:  # a load of 0 means that there was nothing to send, or no path
         return shown.share(row) > 0 or any(
             each.mean(row).value > 0 for each in load_metric.choose_loads([row])
         )
     if shown.topic is not figures.SINGLE:
-        if is_of_minority:
+        if is_from_few_runs:
             return False
+        # `stopped` counts the runs that were ended at their time limit.
         if shown.is_whole(row) and figures.stopped(row):
             return False  # replicas have the last update, but lack earlier ones
     return figures.has_receiver(row)

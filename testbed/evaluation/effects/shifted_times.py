@@ -1,5 +1,6 @@
-"""Tests whether a known error in a time could decide a comparison. Polling makes times too long,
-and virtual time makes them too short, because it ignores the links' rates."""
+"""Tests whether a known error in a time could decide a comparison. Polling an external program for
+its deliveries makes times too long. Virtual time makes them too short, because it ignores the
+links' rate limits."""
 
 from collections.abc import Sequence
 
@@ -23,12 +24,14 @@ def depends_on_polling(figure: Figure, rows: Sequence[Row], fraction: float, alp
 
 def depends_on_rates(figure: Figure, rows: Sequence[Row], alpha: float) -> bool:
     """Returns whether the rates that virtual time ignores may decide a comparison of times. They
-    may if a time is a lower bound, or if the first and last row differ only without their delay."""
+    may if a time is a lower bound, or if the first and last row would no longer differ
+    significantly with the transmission delay added to the faster one."""
     if not any(figure.metric in row.get("omitted_delay", ()) for row in rows):
         return False
     if any(equal_terms.omits_delay(figure.metric, row) for row in rows):
         return True
     faster, slower = sorted((rows[0], rows[-1]), key=lambda row: figure.mean(row).value)
+    # `factor` converts the metric's unit to the displayed one, in which the means are given.
     gap = figure.factor * faster.get("omitted_delay", {}).get(figure.metric, 0)
     return _differ_only_by(gap, figure.mean(faster), figure.mean(slower), alpha)
 

@@ -1,8 +1,8 @@
 """Selects the main cells of a result, which differ in only one setting.
 
-If several settings varied, the protocol and its options come first, then the loss, then the size.
-The others are fixed at the largest size and at the middle loss. The HTML report animates these
-cells first.
+If several settings varied, the main one is the protocol with its options, or else the loss ratio,
+or else the network size. The other settings are fixed, at the largest size and at the median loss
+ratio. The HTML report animates these cells first.
 """
 
 from collections.abc import Sequence
@@ -23,12 +23,13 @@ class Varied:
 
     rows: Sequence[Row]
     names: Sequence[str]
-    """The protocol of each row, with the options that no `values` name."""
+    """The protocol of each row, with those of its options that `values` does not state."""
     values: Sequence[str]
     """For each row, words such as "at 10% loss" or "with fan_out = 2"; empty if its name is
     enough."""
     setting: str = ""
-    """The number that varied for one protocol; the rows are sorted by it."""
+    """The name of the numeric setting that varied for one protocol, by which the rows are sorted;
+    "" if there is none."""
     loss: str = ""
     """The loss of all rows in words; empty if they differ in it, or if no cell has any."""
 
@@ -36,7 +37,7 @@ class Varied:
 def find_main_cells(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
     """Returns the cells that differ only in the main varied setting. None if no cell has a result,
     or if the cells form no numeric series, and either two share a name or more than two remain with
-    unequal sizes or losses. Rows of a sweep also have the `swept` settings."""
+    unequal sizes or losses. `swept` names the settings that a parameter sweep has varied."""
     named = [
         pair for pair in zip(label_rows(rows, swept), rows, strict=True) if has_result(pair[1])
     ]
@@ -44,26 +45,27 @@ def find_main_cells(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | 
         return None
     named = _fix_size_and_loss(named)
     kept = [row for _, row in named]
-    differ = [
+    differing_keys = [
         key for key in _FIXED_SETTINGS if len({cell_row.get_field(row, key) for row in kept}) > 1
     ]
     loss = row_settings.describe_shared_loss(kept, rows)
     if series := _find_numeric_series(kept, swept, loss):
         return series
-    if len({name for name, _ in named}) < len(kept) or (differ and len(kept) > 2):
+    if len({name for name, _ in named}) < len(kept) or (differing_keys and len(kept) > 2):
         return None
-    values = [" ".join(describe_setting(key, row) for key in differ) for row in kept]
+    values = [" ".join(describe_setting(key, row) for key in differing_keys) for row in kept]
     return Varied(kept, [name for name, _ in named], values, loss=loss)
 
 
 def _fix_size_and_loss(named: list[tuple[str, Row]]) -> list[tuple[str, Row]]:
-    """Narrows (name, row) pairs to the largest size that all share, if names or losses differ; and
-    to the middle loss that all share, if names differ."""
-    several = len({name for name, _ in named}) > 1
-    if several or len({row["loss_ratio"] for _, row in named}) > 1:
-        sizes = _find_shared_values(named, "nodes", by="" if several else "loss_ratio")
+    """Filters (name, row) pairs to a single size and loss ratio. If the names or the loss ratios
+    differ, it keeps the largest size that all of them ran with. If the names differ, it also keeps
+    only the median of the loss ratios that all of them ran with."""
+    has_several_names = len({name for name, _ in named}) > 1
+    if has_several_names or len({row["loss_ratio"] for _, row in named}) > 1:
+        sizes = _find_shared_values(named, "nodes", by="" if has_several_names else "loss_ratio")
         named = [pair for pair in named if not sizes or pair[1]["nodes"] == sizes[-1]]
-    if several and (losses := _find_shared_values(named, "loss_ratio")):
+    if has_several_names and (losses := _find_shared_values(named, "loss_ratio")):
         named = [pair for pair in named if pair[1]["loss_ratio"] == losses[len(losses) // 2]]
     return named
 
@@ -75,6 +77,7 @@ def _find_numeric_series(rows: Sequence[Row], swept: Sequence[str], loss: str) -
     keys = [
         key
         for key in row_settings.list_differing(settings)
+        # Ignore the settings that change only together with the size.
         if key not in row_settings.list_paired_with_size(settings)
     ]
     if len(keys) != 1 or not all(type(each.get(keys[0])) in (int, float) for each in settings):

@@ -1,8 +1,12 @@
 """Tests the comparisons that a user claims, such as `traffic <= 0.7 * push`.
 
 Each protocol gets a verdict, from the summary rows. So a sweep, a script's runs and a stored result
-are tested alike. `stats/ratio_tests.py` has the rule. It needs a fixed sample, so runs that were
-added for other claims are left out.
+are tested alike. `stats/ratio_tests.py` has the statistical test. It needs a fixed sample size, so
+runs that were added for other claims are left out.
+
+A `Bound` is the parsed claim, and an *entry* is its record in a cell's row. An *obstacle* (a
+`Flaw`) is a reason why no verdict can be given. A *remedy* (a `Change`) is advice on how to decide
+an open claim. A `Side` is a mean with separate standard errors for the directions `down` and `up`.
 """
 
 import math
@@ -37,7 +41,8 @@ _UNDECIDED = PairTest(1.0, 1.0)
 _MAX_FACTOR = 8
 """A remedy multiplies the runs by at most this factor. Another remedy can follow it."""
 _MAX_RUNS = 1000
-"""If a narrow interval needs more runs than these, the ratio is at the limit."""
+"""If the interval is already narrow and a verdict would need more runs than this, the ratio is
+reported as being at the claimed limit."""
 _NOT_SIGNIFICANT = "that is not significant at the level that the table's many comparisons require"
 _NO_VARIANCE = "so few runs may agree by chance"
 
@@ -119,6 +124,7 @@ def _find_entry(rows: Sequence[Row], name: str) -> Mapping[str, Any]:
 
 def _make_pairs(grid: Grid, name: str) -> Iterator[_Pair]:
     entries = {cell: entry for cell in grid.cells if (entry := _find_entry([cell.row], name))}
+    # "differs_in" lists the settings in which a cell differs from the claim's baseline.
     baselines = [cell for cell, entry in entries.items() if not entry["differs_in"]]
     own_cells = [cell for cell in entries if cell not in baselines]
     names = dict(zip(grid.cells, _name_cells(grid.cells, ["protocol", *grid.axes]), strict=True))
@@ -189,9 +195,11 @@ def _test_pair(pair: _Pair, *, is_significant: bool) -> _Pair:
     if math.isnan(ratio.value):
         reason = f"both are 0 in all runs {pair.where}".strip()
         return replace(pair, obstacle=Flaw(f'{reason}; claim "{bound.metric} = 0" instead'))
+    # `most` is the claim's upper limit, if it has one.
     [(_, factor)], upper = list_limits(bound), bound.most is not None
     compare = partial(ratio_tests.compute_p_values, factor=factor, upper=upper, strict=bound.strict)
-    # A verdict must hold whichever side the ignored rates would delay.
+    # Virtual time ignores the links' rate limits. A verdict must hold whichever side they would
+    # delay.
     own, baseline = (_measure_side(bound.metric, row, is_delayed=True) for row in rows)
     test = PairTest(*map(max, compare(own, ratio.baseline), compare(ratio.own, baseline)))
     if min(compare(ratio.own, ratio.baseline)) <= ALPHA / 2 < min(test):
@@ -222,8 +230,8 @@ def _compute_ratio_interval(baseline: Estimate, own: Estimate, level: float) -> 
 
 def _measure_side(metric: str, row: Row, *, is_delayed: bool = False) -> Side:
     """Returns one side of a comparison, plus the delay that virtual time omits if it `is_delayed`.
-    Near 0 or 1, the variance of a fraction says little, so its interval is at least the binomial
-    one of runs that all have that value."""
+    Near 0 or 1, the sample variance of a fraction is unreliable. So its interval is widened to at
+    least the binomial interval for 0 events in that many runs."""
     shown = figures.figure(metric)
     mean = replace(shown, factor=1.0).mean(row)
     if is_delayed:
@@ -289,7 +297,8 @@ def _evaluate_protocol(
     if obstacle:
         return replace(verdict, reasons=(obstacle.reason, *reasons)), obstacle.remedy
     assert worst.ratio is not None
-    # The interval has the level of the test that could decide.
+    # Use the confidence level of the test that could decide. If the ratio violates the claim, that
+    # is the test for refutation, which is corrected for the number of pairs.
     level = LEVEL if bound.keeps(worst.ratio.value) else 1 - (1 - LEVEL) / among
     low, high = worst.ratio.interval(level)
     change = None if refuting else _choose_more_runs(failing, factor)
@@ -373,7 +382,8 @@ def _find_worst_pair(pairs: Sequence[_Pair], bound: Bound) -> _Pair:
 
 
 def _describe_coverages(pairs: Sequence[_Pair], metric: str) -> list[str]:
-    """Returns a note on the pair whose two coverages differ the most; none if all are equal."""
+    """Returns a note on the pair whose two coverages (such as the fractions of hosts reached)
+    differ the most; none if all are equal."""
     gaps = {}
     for pair in pairs:
         rows = [cell.row for cell in pair.cells if figures.has_result(cell.row)]
@@ -402,6 +412,7 @@ def _choose_more_runs(pairs: Sequence[_Pair], factor: float) -> Change | None:
         gap = max(gaps, key=lambda gap: gap.se)
         half_width = gap.interval(LEVEL).high - gap.value
         needed = (half_width / gap.value) ** 2 if gap.value else math.inf if half_width else 1
+        # `RESERVE` is a safety factor on the estimated number of runs.
         needed = more_runs_advice.RESERVE * max(needed, 1)
         runs = max(cell.row["runs"] for cell in pair.cells)
         is_narrow = half_width < ALIKE * factor * pair.ratio.baseline.up.value

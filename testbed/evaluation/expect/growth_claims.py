@@ -1,7 +1,13 @@
 """Tests the growth rates that a user claims, such as `rounds_to_all = O(log N)`.
 
 Each series of sizes in the table gets a verdict, from the very means that the table shows. So a
-sweep, a script's runs and a stored result are tested alike. `stats/growth_tests.py` has the rule.
+sweep, a script's runs and a stored result are tested alike. `stats/growth_tests.py` has the
+statistical test.
+
+A row's field "laws" has an *entry* for each claim, with its text ("bound") and its growth rate
+("law"). An *obstacle* (a `Flaw`) is a reason why no verdict can be given, and is reported under
+`blocks`. `doubts` are reasons why the means cannot support a claim, although they may refute it. A
+*remedy* (a `Change`) is advice on how to decide an open claim.
 """
 
 import math
@@ -162,6 +168,7 @@ def _test_means(
         decision = growth_tests.Decision(growth_tests.OPEN, reason=reason)
         return decision, least / max(1, samples), [cell.row["nodes"] for cell in tested]
     decision = growth_tests.judge(means, rate)
+    # `word` is the verdict. `hosts` is a missing network size without which it stays open.
     if decision.word != growth_tests.OPEN or decision.hosts:
         return decision, 0, []
     factor = growth_tests.estimate_run_factor(means, rate)
@@ -224,6 +231,7 @@ def _add_runs(rows: Sequence[Row], rate: str, factor: float, uncertain: Sequence
     """Returns the change that multiplies the runs of the `uncertain` sizes by `factor`, and adds
     any sizes that the growth rate still needs."""
     fewest = min(row["runs"] for row in rows if row["nodes"] in uncertain)
+    # `RESERVE` is a safety factor on the estimated number of runs.
     settings = {"repeats": math.ceil(more_runs_advice.RESERVE * factor * fewest)}
     sizes = [row["nodes"] for row in rows]
     if growth_laws.complete_sizes(sizes, rate) == sizes:

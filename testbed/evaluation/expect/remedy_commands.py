@@ -1,4 +1,9 @@
-"""Writes the command that would decide an open claim, for a stored result."""
+"""Writes the command that would decide an open claim, for a stored result.
+
+An open claim is an inconclusive one. A result's *steps* are the arguments of the command that
+created it, and of each later command that extended it (`--extend`). In these arguments,
+`PLACEHOLDER` stands for the folder with the stored copies of the user's files.
+"""
 
 import os
 import shlex
@@ -25,6 +30,8 @@ from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.claim_standing import IS_OPEN, Standing
 
 _OF_SATURATED_RUNS = ("kind", "sources", "rounds", "warmup_rounds")
+"""The settings that describe a load measurement, in which all hosts gossip. They are dropped if the
+new command runs the experiment `latency` instead."""
 
 
 def write_command(
@@ -50,6 +57,7 @@ def write_command(
     if (options := _list_new_options(run_dir, manifest, change, settings)) is None:
         return describe_remedy(change, rows)
     command = f"{change.action}: {shlex.join(['testbed', verb, name, *options])}"
+    # `choose_spelling` returns its first argument on the command line, and its second in Python.
     return spelling.choose_spelling(command, describe_remedy(change, rows))
 
 
@@ -102,7 +110,8 @@ def _list_new_options(
 ) -> list[str] | None:
     """Returns the options of a command that starts anew; None if no command can make the change."""
     steps = manifest["arguments"]
-    loses_file = change.experiment and PLACEHOLDER in steps[0]["name"]  # and so its settings
+    # Switching to a built-in experiment would drop the user's experiment file.
+    loses_file = change.experiment and PLACEHOLDER in steps[0]["name"]  # and its settings
     if loses_file or not _fits_one_command(steps, settings):
         return None
     claims = manifest.get("later_claims") or _collect_arguments(steps, "expect")
@@ -147,8 +156,9 @@ def _fits_one_command(steps: Sequence[Mapping[str, Any]], replaced: Collection[s
 def _repeat_options(
     run_dir: Path, manifest: Mapping[str, Any], change: Change, settings: Mapping[str, Any]
 ) -> list[str]:
-    """Returns the options of the stored command that still apply after a change: its variant,
-    protocols, settings and metrics. The new command replaces the settings in `settings`."""
+    """Returns the options of the stored command that still apply after a change: its variant (such
+    as `--quick`), protocols, settings and metrics. The new command replaces the settings in
+    `settings`."""
     steps, words = manifest["arguments"], list[str]()
     if steps[0]["variant"] != "default":
         words.append(f"--{steps[0]['variant']}")
@@ -164,13 +174,14 @@ def _repeat_options(
 
 
 def _states_bound(text: str, name: str, manifest: Mapping[str, Any]) -> bool:
-    """Returns whether a claim that the user typed contains the bound of that name."""
+    """Returns whether a claim that the user typed contains the limit or comparison whose canonical
+    text is `name`."""
     return name in map(str, _parse_claim(text, manifest))
 
 
 def _parse_claim(text: str, manifest: Mapping[str, Any]) -> list[Bound]:
     """Returns the bounds of a typed claim, with the metrics that the experiment uses for them."""
-    with warnings.catch_warnings(action="ignore"):  # the command has given them
+    with warnings.catch_warnings(action="ignore"):  # the original command has shown them
         bounds = claim_parser.parse(text, read_bounds(manifest))
     kinds = {parse_conditions(cell).run.kind for cell in manifest["experiment"]["cells"]}
     return [replace(bound, metric=fit_metric(bound.metric, kinds)) for bound in bounds]

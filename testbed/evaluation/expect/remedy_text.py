@@ -1,5 +1,9 @@
 """Describes the change that would decide an open claim. `remedy_commands` turns it into a
-command."""
+command.
+
+An open claim is an inconclusive one, and such advice is its *remedy*. A *bound* is a numeric limit
+that the user claims. A row is "live" if a script made its runs.
+"""
 
 import shlex
 from collections.abc import Callable, Mapping, Sequence
@@ -43,8 +47,11 @@ def describe_remedy(change: Change, rows: Sequence[Row]) -> str:
 
 
 def exceed_recorded_runs(change: Change, recorded: int) -> Change:
-    """Returns a change whose `repeats` adds to cells that have `recorded` runs. A verdict on the
-    planned runs may ask for fewer, and then an extension would do nothing."""
+    """Returns the change, with its `repeats` raised above the `recorded` number of runs if
+    necessary.
+
+    Some verdicts use only the originally planned runs, and may ask for fewer runs than are already
+    stored. Extending the result to that number would do nothing. `RESERVE` is a safety factor."""
     if change.settings.keys() != {"repeats"} or change.settings["repeats"] > recorded:
         return change
     more = more_runs_advice.scale_settings({"repeats": recorded}, more_runs_advice.RESERVE)
@@ -58,6 +65,8 @@ def format_settings(settings: Mapping[str, Any]) -> str:
 
 
 def has_size_in_parameters(rows: Sequence[Row]) -> bool:
+    """Returns whether the rows differ in their topology or its parameters, which then determine the
+    network size instead of the setting `nodes`."""
     return any(rows[0][key] != rows[-1][key] for key in ("parameters", "topology"))
 
 
@@ -90,8 +99,9 @@ def describe_bound_remedy(
     cells: Sequence[Mapping[str, Any]], rows: Sequence[Row], advise: Advise
 ) -> str:
     """Returns one remedy for the changes that would decide a bound in its cells; "" if there are
-    none. A change of the claim is given alone. Otherwise the settings are joined, and "more runs"
-    names the remedy only if nothing else blocks a verdict."""
+    none. A change that replaces the claim is returned without the others. Otherwise the settings of
+    all changes are merged, and the advice is worded as adding runs only if no other change is
+    needed."""
     changes = [Change(**each["change"]) for each in cells if each.get("change")]
     if not changes:
         return ""

@@ -1,4 +1,9 @@
-"""Finds the reasons why the means of some cells cannot decide a growth rate or a comparison."""
+"""Finds the reasons why the means of some cells cannot decide a growth rate or a comparison.
+
+Such a reason is an *obstacle*, and is returned as a `Flaw`. Its *remedy* is a `Change` to the
+settings or to the claim. A `Bound` is the parsed claim. The *horizon* is the time limit of a run,
+and a multicast is *stuck* if it reached no new host for a long time before that limit.
+"""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -33,8 +38,11 @@ _DETAILS = (
     "round_s",
 )
 _ROUND_COVERAGES = (0.999, 0.99, 0.95, 0.9, 0.8, 0.7, 0.6, 0.5)
+"""The fractions of the hosts, all round numbers, that a suggested weaker claim may require to be
+reached."""
 _ONE_SIDED = (Mismatch.WINDOWS, Mismatch.PARTIAL_COST, Mismatch.COVERAGE, Mismatch.IGNORED_RATES)
-"""In a comparison, `unequal_sides` or the test of the ratio handles these."""
+"""The mismatches that bias only one side of a comparison, in a known direction. The module
+`unequal_sides` or the test of the ratio handles them."""
 
 
 class Evidence(NamedTuple):
@@ -42,7 +50,8 @@ class Evidence(NamedTuple):
 
     row: Row
     entry: Mapping[str, Any]
-    """The claim's entry in the row, from `cell_evidence`."""
+    """The claim's record in the row, from `cell_evidence`. Its "blocks" are reasons that rule out
+    any verdict, and its "doubts" are reasons that rule out only support."""
     where: str
     """Tells the cell from the others, as in "with 64 hosts"."""
 
@@ -98,7 +107,8 @@ def describe_cell(cell: Evidence, series: str) -> dict[str, Any]:
 
 def join_remedies(cells: Sequence[Evidence]) -> Change | None:
     """Returns the first change that a cell suggests, or else one that combines the remedies of all
-    cells; None if there is none. A script has no such settings."""
+    cells; None if there is none. The combined remedy takes the largest value of each setting. A
+    script's runs (`live`) get none, because a script does not have these settings."""
     for change in filter(None, (cell.entry["change"] for cell in cells)):
         return Change(**change)
     largest = dict(sorted(remedy for cell in cells for remedy in cell.entry["remedies"].items()))
@@ -140,6 +150,9 @@ def _check_missed_hosts(
 ) -> Iterator[Flaw]:
     row, where, shown = cell.row, cell.where, measure.shown
     is_to_reach = traits(bound.metric).is_infinite_if_missed
+    # The topic says what the runs measure. `best` is None if that is only a load, and `MEMBERS`
+    # stands for failure detection. `share` is the fraction of success, such as of the hosts
+    # reached.
     has_coverage = shown.topic is not None and shown.topic.best is not None
     has_low_coverage = has_coverage and shown.share(row) < 1 - ALIKE
     if has_low_coverage and not (_compares_misses(bound) or is_to_reach):
@@ -178,13 +191,15 @@ def suggest_fewer_hosts(cells: Sequence[Evidence], bound: Bound) -> Change | Non
         return None
     unit = "seconds" if is_in_seconds(bound.metric) else "rounds"
     weaker = replace(bound, metric=f"{unit}_to_reach", hosts=hosts)
-    if weaker.metric not in cells[0].row:  # the models of rounds record no single arrivals
+    if weaker.metric not in cells[0].row:  # round-based models record no arrival times
         weaker = replace(bound, metric=f"{unit}_to_half", hosts=None)
     claim = format_expect_argument(weaker)
     return Change("Test a weaker claim", {}, claim=claim, replaces=str(bound))
 
 
 def _check_timers(cells: Sequence[Evidence], bound: Bound) -> Iterator[Flaw]:
+    """Yields an obstacle for each cell whose runs ended before a timer of the protocol had
+    fired."""
     rounds = max(cell.entry["timer_rounds"] for cell in cells)
     during_spread = cells[0].entry["during_spread"]
     for timer in filter(None, (cell.entry["unfired_timer"] for cell in cells)):

@@ -2,6 +2,10 @@
 
 A protocol that never stops is counted only until the run ends, and one that stops early skips the
 slowest hosts. Such a side can be shown to be higher than the other, but not to be lower.
+
+The two *sides* are a cell and its baseline, and a `Bound` is the parsed claim. An *endless*
+protocol never stops, so it has only *partial* costs. The option `retention` is a protocol's
+stopping rule.
 """
 
 import math
@@ -24,7 +28,8 @@ _WEAKER_CLAIM = "Test a weaker claim, up to the last delivery"
 
 def find_biased_side(cells: Sequence[Evidence], bound: Bound) -> tuple[Row, Flaw] | None:
     """Returns the row of the cell or baseline whose mean is biased, and its flaw; None if both were
-    measured on equal terms. A mean that is `TOO_LOW` can still lose the comparison."""
+    measured on equal terms. If the bias is `TOO_LOW`, the comparison can still show that this side
+    is the higher one."""
     rows, metric = [cell.row for cell in cells], bound.metric
     endless = [cell for cell in cells if has_partial_costs(cell.row)]
     if equal_terms.depends_on_stopping(metric) and len(endless) == 1:
@@ -98,7 +103,8 @@ def complete_change(
 
 
 def _suggest_equal_count(endless: Row, rows: Sequence[Row], bound: Bound) -> Change | None:
-    """Returns a change after which both sides are counted to the same event, at the same place."""
+    """Returns a change after which both sides' packets are counted until the same event, such as
+    the last delivery, and at the same place in the network."""
     (own, baseline), metric = rows, bound.metric
     has_rule = row_settings.get_retention(baseline.get("settings", {})) not in ("", "forever")
     if endless is own and has_rule and own["protocol"] != baseline["protocol"]:
@@ -106,6 +112,7 @@ def _suggest_equal_count(endless: Row, rows: Sequence[Row], bound: Bound) -> Cha
         return Change("Count both only until the last delivery", settings)
     if rule := _find_rule_for_pair(rows):
         return Change(f"Give {endless['protocol']} a stopping rule", rule)
+    # `CROSSINGS` is the core load from the senders' traces, which ends at the last delivery.
     if metric == figures.LOAD and load_metric.has_crossings(rows):
         return change_metric(_WEAKER_CLAIM, bound, load_metric.CROSSINGS)
     if metric == "traffic" and not comparability.find_lower_coverage(rows):

@@ -17,48 +17,53 @@ from topologies.model.rings import Routers, find_possible_backbones, find_transi
 _CLEARLY_MORE = 0.05
 """A router or ring is clearly busier than the core if it carries this fraction more packets."""
 _MAX_NAMED = 8
-"""The names of a larger ring would fill several lines."""
+"""The largest ring whose routers are all listed in its label. A longer list would fill several
+lines."""
 
 
 def find_busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_core: bool) -> str:
     """Returns the label of the router or ring that carried most packets between subnets, if these
     are clearly more than the core's; otherwise "".
 
-    If the core joins equal branches, single routers are considered only if the core was idle, or if
-    the protocol avoids the core by design (`spares_core`).
+    A *branch* is a part of the network that remains connected if the core is removed. If the
+    largest branch has the same shape as another, single routers are considered only if the core was
+    idle, or if the protocol avoids the core by design (`spares_core`).
     """
     routers, links = (
         frame[frame["cell"] == cell]
         for frame in (loads.tabulate_routers(tables), loads.tabulate_links(tables))
     )
+    # Leave out the traffic that an external program sent while idle, or after the end of its runs.
     is_left_out = program_runs.is_idle_batch(tables) | program_runs.is_tail_batch(tables)
     batches = tables.batches[~is_left_out & ~tables.batches["voided"].astype(bool)]
     core_packets = batches["core_packets"][batches["cell"] == cell].sum()
     in_use = links[links["packets"] > 0] if graph.has_cycles else links
-    used = nx.Graph(zip(in_use["source"], in_use["target"], strict=True))
+    used_network = nx.Graph(zip(in_use["source"], in_use["target"], strict=True))
     candidates = [*_count_router_packets(graph, routers, links)]
-    with_hosts = frozenset(subnet.router for subnet in graph.subnets)
-    rings = _join_rings_at_core(graph, find_transit_rings(used, with_hosts))
-    if not _has_equal_branches(graph, used):
-        rings = find_possible_backbones(used, with_hosts) + rings
+    routers_with_hosts = frozenset(subnet.router for subnet in graph.subnets)
+    # A transit ring is a cycle of routers of which two or more link to routers outside the ring.
+    rings = _join_rings_at_core(graph, find_transit_rings(used_network, routers_with_hosts))
+    if not _has_equal_branches(graph, used_network):
+        rings = find_possible_backbones(used_network, routers_with_hosts) + rings
     elif core_packets and not spares_core:
         candidates = []
     for ring in rings:
         if not ring <= graph.cores:
             packets = _count_ring_packets(graph, ring, routers, links, core_packets)
-            candidates.append((_label_ring(graph, used.subgraph(ring)), packets))
-    label, most = max(candidates, key=lambda candidate: candidate[1], default=("", 0))
-    # Counts of a few packets differ by chance: by about the root of their sum.
-    margin = max(_CLEARLY_MORE * core_packets, 2 * (most + core_packets) ** 0.5)
-    return label if most > core_packets + margin else ""
+            candidates.append((_label_ring(graph, used_network.subgraph(ring)), packets))
+    label, most_packets = max(candidates, key=lambda candidate: candidate[1], default=("", 0))
+    # Small counts differ by chance. The standard deviation of the difference of two Poisson counts
+    # is the square root of their sum.
+    margin = max(_CLEARLY_MORE * core_packets, 2 * (most_packets + core_packets) ** 0.5)
+    return label if most_packets > core_packets + margin else ""
 
 
 def _join_rings_at_core(graph: Graph, rings: list[Routers]) -> list[Routers]:
     """Returns a list with the union of the core and the rings that touch it. It is empty unless
     several rings touch the core and none lies wholly within it."""
-    own = [ring for ring in rings if ring & graph.cores]
-    is_joint = len(own) > 1 and not any(ring <= graph.cores for ring in own)
-    return [frozenset(graph.cores).union(*own)] if is_joint else []
+    touching = [ring for ring in rings if ring & graph.cores]
+    should_join = len(touching) > 1 and not any(ring <= graph.cores for ring in touching)
+    return [frozenset(graph.cores).union(*touching)] if should_join else []
 
 
 def _has_equal_branches(graph: Graph, used: nx.Graph) -> bool:
@@ -83,9 +88,9 @@ def _has_equal_branches(graph: Graph, used: nx.Graph) -> bool:
 def _count_router_packets(
     graph: Graph, routers: pd.DataFrame, links: pd.DataFrame
 ) -> Iterator[tuple[str, float]]:
-    """Returns the label and the packets of each router outside the core. If LANs are routed, a
-    count includes the packets within them, so it is capped by what the router's links to other
-    routers carried in their busier direction."""
+    """Returns the label and the packets of each router outside the core. If packets within a subnet
+    also pass through its router (`lan = "routed"`), the router's count includes them. It is then
+    capped by what the router's links to other routers carried in their busier direction."""
     routers = routers[~routers["router"].isin(graph.cores)]
     packets = routers["packets"].to_numpy(float)
     if graph.lan == "routed":
@@ -99,9 +104,9 @@ def _count_router_packets(
 def _count_ring_packets(
     graph: Graph, ring: Set[str], routers: pd.DataFrame, links: pd.DataFrame, core_packets: float
 ) -> float:
-    """Returns the packets that left a ring of routers. If routed LANs or a route that re-enters the
-    core may inflate that count, it is capped at `core_packets` times the ratio of the ring's routes
-    to the core's."""
+    """Returns the packets that left a ring of routers. Packets within a subnet, or a route that
+    re-enters the core, may inflate that count. It is then capped at `core_packets`, scaled by the
+    number of routes through the ring over the number of routes through the core."""
     inner = links["packets"][links["source"].isin(ring) & links["target"].isin(ring)]
     packets = float(routers["packets"][routers["router"].isin(ring)].sum() - inner.sum())
     has_routed_lans = graph.lan == "routed" and any(map(graph.subnets_of, ring))
