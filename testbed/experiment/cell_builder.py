@@ -1,5 +1,10 @@
 """Builds one cell from a combination of settings: fills in the defaults, and checks that the
-protocol, network and faults fit together."""
+protocol, network and faults fit together.
+
+A `Document` is a parsed experiment file, and a `Grid` has one value of each setting in its table
+`[grid]`. A plugin is a loaded protocol. A program is an external executable that runs in place of a
+protocol.
+"""
 
 import warnings
 from collections.abc import Mapping
@@ -61,6 +66,7 @@ def make_cell(
     filled_parameters = catalog.fill(topology, parameters, only_used=True)
     is_file = catalog.is_file(topology)
     added_loss = grid.loss_ratio, filled_parameters.get("loss") == "per_link"
+    # A fault's `profile` is a schedule of link impairments, which must include the added loss.
     faults = tuple(
         replace(fault, profile=with_added_loss(fault.profile, *added_loss))
         if fault.profile
@@ -91,10 +97,12 @@ def make_cell(
         dead_ratio=dead_ratio,
     )
     cell.run.check(cell.nodes)
+    # Warn about the protocol's file, and about options that do not suit the round length.
     defaults.warn_of_misfits(plugin, options, cell.run.planned_round_s)
     _check_protocol_support(cell, plugin, is_file)
     if check_network:  # round-based models skip this, so they can exceed the address space
         graph = cell.graph() if file_graph is None else file_graph
+        # Record what the testbed omitted or assumed when it read the network from a file.
         cell = replace(cell, left_out=graph.left_out, assumptions=graph.assumptions)
         _check_network(cell, graph)
     return cell
@@ -116,6 +124,8 @@ def _make_run_settings(
         for key in document.run
         if not experiment_file.has_default_horizon(document, key, plugin.name, program=is_program)
     }
+    # A "saturated" run measures the load while all hosts gossip. `Protocol.hold` gives a node the
+    # multicast from the start; without it, one source must spread the multicast first.
     implements_hold = plugin.protocol.hold is not Protocol.hold
     if run_values.get("kind") == "saturated":
         if document.is_default("sources") and run_values.get("sources") != "all":
@@ -139,7 +149,7 @@ def _check_protocol_support(cell: Cell, plugin: Plugin, is_file: bool) -> None:
             f"{plugin.name} does not support a fixed overlay; set it only for protocols that "
             f'do, as in overlay = {{ gossipsub = "{cell.run.overlay}", default = "" }}'
         )
-    if cell.run.held and plugin.protocol.hold is Protocol.hold:
+    if cell.run.held and plugin.protocol.hold is Protocol.hold:  # all nodes start with the message
         raise UsageError(
             f"protocol {plugin.name}: no method hold(id, payload, now); define it, because with "
             'sources = "all" every node has a multicast from the start; or set sources = "one" '
@@ -149,6 +159,7 @@ def _check_protocol_support(cell: Cell, plugin: Plugin, is_file: bool) -> None:
         raise UsageError(
             f'protocol {plugin.name}: no method flip(bit); define it, or remove the "flip" fault'
         )
+    # `GROUPS` says whether the protocol uses IP multicast or broadcast.
     if plugin.protocol.GROUPS and any(fault.reroute_s is not None for fault in cell.faults):
         message = "reroute_s changes unicast routes only; IP multicast is not rerouted"
         warnings.warn(f"warning: protocol {plugin.name}: {message}", Notice, stacklevel=3)

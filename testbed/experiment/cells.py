@@ -51,6 +51,7 @@ class Cell:
     nodes: int
     loss_ratio: float
     timing: str
+    """How the hosts' rounds are aligned with each other; see `agents.timing`."""
     run: RunSettings
     """The settings from the experiment's table `[run]`."""
     faults: tuple[Fault, ...] = ()
@@ -83,8 +84,9 @@ class Cell:
     timers: tuple[Timer, ...] = ()
     """The protocol's recurring timers, with the slowest first."""
     max_run_rounds: int | None = None
-    """The limit on the length of a saturated run, which is otherwise extended to cover the slowest
-    of `timers`. It is the setting `rounds` if the user set that, and otherwise None."""
+    """The limit on the length of a saturated run, in which all hosts gossip while the load is
+    measured. Without a limit, the run is extended to cover the slowest of `timers`. It is the
+    setting `rounds` if the user set that, and otherwise None."""
     may_share_faults: bool = False
     """Whether several runs may use the same randomly chosen faults, even in virtual time, which
     makes them faster. `testbed.experiment.faults.sampling` explains when that is safe."""
@@ -107,6 +109,7 @@ class Cell:
         corrupts a packet."""
         impairments = self.graph().impairments()
         for fault in self.faults:
+            # A `weather` fault changes the links' impairments, one row of its `profile` at a time.
             if fault.profile is not None:
                 weather = Weather(self.graph(), fault.profile)
                 for row in range(len(fault.profile)):

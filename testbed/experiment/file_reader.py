@@ -1,4 +1,9 @@
-"""Reads an experiment file into a `Document`, checks its tables and keys, and applies a variant."""
+"""Reads an experiment file into a `Document`, checks its tables and keys, and applies a variant.
+
+A `Document` holds the file's settings before they are expanded into cells. A variant is an optional
+table, such as `[quick]` or `[full]`, that overrides some settings. The "owner" of an option is the
+protocol or topology to which it applies.
+"""
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
@@ -183,6 +188,7 @@ def _flatten_impairments(document: Document, settings: Sequence[str]) -> None:
     def has_fields(name: str, content: Any) -> bool:
         if not isinstance(content, dict):
             return False
+        # If the topology accepts any one impairment field under this name, it accepts all.
         key = f"{name}.{min(FIELDS)}"
         infos = (info for each in used for info in describe_options("topology", each, [key]))
         return any(info.name == key for info in infos)
@@ -195,7 +201,7 @@ def _flatten_impairments(document: Document, settings: Sequence[str]) -> None:
             tables.setdefault(DEFAULT, {})[name] = tables.pop(name)
     for table in tables.values():
         for name in [name for name in table if has_fields(name, table[name])]:
-            table |= {f"{name}.{single}": value for single, value in table.pop(name).items()}
+            table |= {f"{name}.{field}": value for field, value in table.pop(name).items()}
 
 
 def _check_option_tables(

@@ -117,8 +117,11 @@ def collect_axes(document: Document, kind: str, name: str) -> dict[str, list[Any
     options_by_name: dict[str, dict[str, Any]] = getattr(document, kind)
     values = {**options_by_name.get(DEFAULT, {}), **options_by_name.get(name, {})}
     if kind == "topology":
+        # Drop the values that are meant for the experiment's other topologies.
         values = topology_axes.drop_foreign_values(document, name, values)
     declared = {info.name: info for info in experiment_file.describe_options(kind, name, values)}
+    # `typed_core` has the router names that the user gave as `core`, without impairments. A
+    # topology accepts impairments in `core` only if it also has the parameter `core_up`.
     if kind == "topology" and document.typed_core and "core_up" not in declared:
         values["core"] = document.typed_core  # this topology's `core` accepts no impairments
     axes = {
@@ -145,16 +148,17 @@ def _resolve_cores(
     be built with that core, each router is the core of a separate cell.
     """
     routers, joint_core = axes["core"], ",".join(axes["core"])
-    has_common_parameters = "core_up" in parameter_names  # as every `@topology` has
+    has_common_parameters = "core_up" in parameter_names  # `@topology` adds this parameter
     if has_common_parameters or len(routers) == 1:
         return [joint_core]
-    if "loops" not in parameter_names:  # not a Mininet topology, so `core` may mean anything
+    # Only Mininet topologies have the parameter `loops`. In others, `core` may mean anything.
+    if "loops" not in parameter_names:
         return routers
     for parameters in _combine_values({**axes, "core": [joint_core]}):
         try:
             catalog.build(topology, **parameters)
         except GraphError as error:
-            for router in routers:  # raises an error that has nothing to do with the joint core
+            for router in routers:  # if a single router also fails, raise that error instead
                 catalog.build(topology, **{**parameters, "core": router})
             message = (
                 f"warning: core = {joint_core}: each router is used as the core in a separate "

@@ -23,6 +23,7 @@ def resolve_paths(value: Any, folder: Path, source: str) -> Any:
         return [resolve_paths(each, folder, source) for each in value]
     if not isinstance(value, str):
         return value
+    # `maelstrom:COMMAND` names a program for the Maelstrom test tool. Its arguments may be paths.
     if value.startswith(prefix := f"{MAELSTROM}:"):
         with suppress(ValueError):  # an unclosed quote is reported when the program is loaded
             arguments = shlex.split(value.removeprefix(prefix))

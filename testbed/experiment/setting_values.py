@@ -7,7 +7,7 @@ from typing import Any
 from testbed.experiment.files import toml
 
 _SHORT_NUMBER = re.compile(r"[-+]?(?:\.\d+|\d+\.)")
-"""Numbers without a leading zero, such as `.5`, which TOML rejects."""
+"""Numbers that begin or end with the decimal point, such as `.5`, which TOML rejects."""
 
 
 def parse_value(text: str) -> Any:

@@ -95,6 +95,7 @@ class ChangeListener:
             self.close = stack.pop_all().close
 
     def _subscribe(self, node: Any, stack: ExitStack) -> None:
+        # The netlink multicast groups to join, by netlink protocol.
         groups = {socket.NETLINK_ROUTE: _LINK_GROUP}
         if node.inNamespace:  # otherwise it has the routes and rules of the machine
             groups[socket.NETLINK_ROUTE] |= _ROUTING_GROUPS
@@ -161,7 +162,8 @@ class ChangeListener:
 
 def _raise_open_file_limit(nodes: int) -> None:
     """Raises the limit of open files by three for each node: two netlink sockets, and one for
-    partitions. Outside a lab (a private set of namespaces), the limit covers only the network."""
+    partitions. Outside a lab (a private set of namespaces), the current limit may suffice only for
+    the network itself."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, soft + 3 * nodes), hard))
 

@@ -1,6 +1,8 @@
 """`testbed.Gossip`: the interface with which a script controls the agents on a running network.
 
-Its state is in `gossip_state`, and each multicast is a `Spread`.
+Its state is in `gossip_state`, and each multicast is a `Spread`. `state.order` is the start command
+for the agents, with the protocol, its options and the round length. In a saturated run, all hosts
+gossip continuously, and only the load is measured.
 """
 
 import math
@@ -124,6 +126,7 @@ class Gossip:
         """Ends all partitions. Links that are down stay down."""
         monitor = self._state.controller.monitor
         monitor.check()
+        # `cuts` are the partitions that are in force.
         if monitor.injector.state.cuts:
             monitor.inject(Change("heal", "heal"))
         else:
@@ -266,6 +269,7 @@ class Gossip:
                 "round": elapsed_ns / 1e9 / self.round_s,
                 "kind": kinds * len(samples),
                 "name": names * len(samples),
+                # The columns are the packets and bytes with data, and then those without.
                 "packets": amounts[:, 0] + amounts[:, 2],
                 "bytes": amounts[:, 1] + amounts[:, 3],
             }

@@ -40,8 +40,9 @@ def list_setting_names(protocol: str) -> list[str]:
 
 
 def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
-    """Checks the settings, and returns the agents' `Order` for every multicast, still without a run
-    number and a source. Values may be strings. Raises `UsageError` or `OptionError`."""
+    """Checks the settings, and returns an `Order`: the command that starts a multicast on the
+    agents. The caller adds the run number and the source for each multicast. Values may be strings.
+    Raises `UsageError` or `OptionError`."""
     catalog.forget_edited()
     plugin, program = catalog.load(protocol), catalog.find(protocol)
     if key := min(settings.keys() - list_setting_names(protocol), default=""):
@@ -55,6 +56,7 @@ def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
 
     defaults = {info.name: info.default for info in describe(plugin.protocol.Options)}
     options = select_given(*defaults)
+    # Hosts gossip forever, unless the user has set a stopping rule or one of its parameters.
     if defaults.get("retention") == "rounds" and not select_given("retention", "c", "k_counter"):
         options["retention"] = "forever"
     for key in {"fan_out", "neighbours"} & defaults.keys() - options.keys():
@@ -70,6 +72,7 @@ def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
     live = make(_LiveSettings, live_defaults | select_given("round_s", "seed"))
     run = make(RunSettings, select_given("payload_bytes"))
     round_s, source = live.round_s, str(plugin.path)
+    # Warn about the protocol's file, and about options that do not suit the round length.
     warn_of_misfits(plugin, options, round_s)
     if program is not None:
         check_commands(program)

@@ -60,6 +60,7 @@ class GossipState:
             folder = tempfile.TemporaryDirectory(prefix="testbed-", dir="/run")
             self._folder = Path(stack.enter_context(folder))
             source = _resolve_protocol_source(protocol, self._folder)
+            # `order` is the start command for the agents, with the settings that all runs share.
             self.order = gossip_settings.make_order(source, hosts, settings)
             self._resources = stack.pop_all()
         plugin = catalog.load(source)
@@ -67,6 +68,7 @@ class GossipState:
         agent_imports.check_imports(source, self.order.options, hosts)
         code = Path(source).read_text(errors="replace") if source.endswith(".py") else ""
         check_no_passwords({plugin.name: f"{self.order.options} {code}"})
+        # `DRAWN` says how a message's receivers are chosen. "nested" is the topology-aware rule.
         uses_nested_groups = any(kind.DRAWN == "nested" for kind in plugin.messages.values())
         uses_subnets = uses_nested_groups or source == "subnet_first"
         if uses_subnets and len((self._describer.layout.agent_graph or layout.graph).subnets) == 1:
@@ -135,7 +137,7 @@ class GossipState:
         return spreads
 
     def _end_finished_runs(self) -> None:
-        """Ends the idle run, and the rumors that have reached all live hosts or died out."""
+        """Ends `detector_run`, and the rumors that have reached all live hosts or died out."""
         monitor = self.controller.monitor
         silent_rounds = max(_DIED_OUT_ROUNDS, _DIED_OUT_S / self.order.round_s)
         gossiping = monitor.list_gossiping_runs(silent_rounds)

@@ -27,7 +27,9 @@ type Direction = tuple[str, str]
 type DirectionFilter = Callable[[str, str], bool]
 """Returns whether the direction from a sender to a receiver is selected."""
 type Ports = dict[tuple[str, str], Port]
-"""Ports by (router, `Port.way`), which is also the key that a `Shaper` uses."""
+"""Ports by router name and `Port.way`, which names a device and a direction, as in "p3 in". A
+`Shaper` uses the same keys: its `wanted` has the requested ports, and `placed` the installed
+ones."""
 
 
 class LinkImpairments:
@@ -124,6 +126,7 @@ class LinkImpairments:
             directions = (one, other), (other, one)
             for direction, counts in zip(directions, cable.count_sides(), strict=True):
                 if cable.shaping.backend == Relay.name:  # it does not count UDP separately
+                    # `full` counts the packets that were dropped by a full queue.
                     counts = replace(counts, dropped_udp=None, full_udp=counts.full)
                 yield direction, counts
 
@@ -160,6 +163,7 @@ class LinkImpairments:
             key: replace(port, impairment=replace(port.impairment, loss_ratio=loss_ratio))
             for key, port in self.select_ports(is_selected).items()
         }
+        # A backend's `changes` says whether it can change impairments while traffic flows.
         if self.net.shaping and self._backend and self._backend.changes:
             self.reshape_ports(ports, self.net.shaping.seed)
         elif ports:
@@ -172,6 +176,7 @@ class LinkImpairments:
         The default seed comes from `random`, so that a script can seed the losses."""
         ports = self.select_ports() | changed
         backend = choose_for([*ports.values()], BACKENDS)
+        # A port's `later` has examples of the impairments that it must be ready to get later.
         later = (Impairment(loss_ratio=0.5),) if backend.changes else ()
         wanted = [replace(port, later=later) for port in ports.values()]
         old = self.net.shaping or Shaper(self.net, None, [])

@@ -146,6 +146,7 @@ def read_layout(net: Network, hosts: list[Any], core: Any, levels: Collection[in
             f"{abbreviate_distinct_names(unconnected)}: not linked to the other hosts, or a router "
             "that does not forward; add a link, or set net.ipv4.ip_forward=1 there"
         )
+    # Names that end in ".sw" belong to switches that the conversion has added.
     if any(each.name not in net and not each.name.endswith(".sw") for each in graph.routers):
         raise UsageError(
             "packets cannot be counted at a router or switch; begin its name with a letter"
@@ -197,7 +198,7 @@ def _read_address(host: Any) -> str:
 def _map_interface_sides(
     net: Network, graph: Graph, router: Any, hosts: list[Any]
 ) -> dict[str, str]:
-    """Returns the name of the subnet or link that each interface of a router leads to."""
+    """Returns the "side" of each interface of a router: the subnet or link that it leads to."""
     sides = {node.name: host.subnet for node, host in zip(hosts, graph.hosts, strict=True)}
     sides |= {name: link.side(router.name) for name, link in graph.adjacent(router.name).items()}
 

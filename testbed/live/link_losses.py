@@ -1,4 +1,8 @@
-"""Reports the configured and measured loss of a running network's links, and queue overflows."""
+"""Reports the configured and measured loss of a running network's links, and queue overflows.
+
+A shaper applies impairments through a backend, such as netem. In a network that Mininet has built,
+each link has a `Cable` with its own shaper and two sides, one for each direction.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator
@@ -139,7 +143,7 @@ def _count_overflows(links: LinkImpairments) -> Counter[Direction]:
     """
     overflows: Counter[Direction] = Counter()
     for direction, counts in links.read_counts():
-        overflows[direction] += counts.full
+        overflows[direction] += counts.full  # packets dropped by a full queue
     for direction, queues in user_netems.list_queues(links.net):
         if all(queue.kind != Netem.name for queue in queues):
             overflows[direction] += sum(queue.dropped for queue in queues if queue.is_root)

@@ -38,6 +38,7 @@ def _list_user_queues(links: LinkImpairments) -> Iterator[str]:
     yield from map("->".join, links.list_altered_directions())
     net, shaped_devices = links.net, set()
     if net.shaping and net.shaping.backend == Netem.name:
+        # `placed` has the ports on which the testbed installed a queue. `way` names the device.
         shaped_devices = {(port.router, port.way) for port in net.shaping.placed.values()}
     for node in (*net.hosts, *net.routers):
         with channel_of(node) as channel:
@@ -51,6 +52,7 @@ def _list_rerouted_pairs(net: Network) -> Iterator[str]:
     """Yields the sampled pairs of hosts whose packets do not take the path that the graph gives."""
     graph = net.graph
     assert graph is not None
+    # The hosts of a sender group have the same paths, so one of them represents the group.
     senders = [graph.hosts[nodes[0]] for nodes in graph.sender_groups]
     with PathTracer([(link.intf1, link.intf2) for link in net.links], ()) as tracer:
         for sender in _sample_evenly(senders, _MAX_SENDERS):

@@ -2,6 +2,10 @@
 
 The monitor reads all counters once per round, and when a multicast starts or has reached every
 host. It limits the number of records that it keeps per run, so gossip can continue for hours.
+
+The agents write their events as records into trace files. A `Piece` is a chunk of a trace:
+(records, the host of each record, the number of torn or unreadable records). A session's `fleet` is
+the set of processes that run its agents or external programs.
 """
 
 import itertools
@@ -56,6 +60,7 @@ SILENT_ROUNDS = 2
 """A run counts as silent after this many rounds without a send. A gossiping host sends in every
 round, and the second round allows for the offsets between the hosts' rounds."""
 _TIMED_EVENTS = [Event[kind] for _, kinds in health.GATES.values() for kind in kinds]
+"""The events whose lateness is checked. The `value` of their records is that lateness in ns."""
 
 
 class Sample(NamedTuple):
@@ -104,8 +109,8 @@ class Run:
     end: Sample | None = None
     """The first sample after the last live host received the rumor, or after the run's stop."""
     closed: Sample | None = None
-    """The same as `end`, unless the run became complete because the last missing host was killed.
-    Then it is the sample after that kill."""
+    """The sample from when the run became complete. It equals `end`, unless the run became complete
+    because the last missing host was killed. Then it is the sample after that kill."""
     stopped: Sample | None = None
     """The sample after the agents stopped the run."""
     given_up: Sample | None = None
@@ -119,7 +124,7 @@ class Run:
     last_send_ns: int = 0
     """When a host last sent, or tried to send, a datagram of this run."""
     link_lateness: VoidReason | None = None
-    """How far the shapers fell behind during the run. Empty if they kept up."""
+    """How far the shapers fell behind during the run. None if they kept up."""
     losses_at_start: Mapping[Direction, float] = field(default_factory=dict)
     """The loss ratio of each lossy link direction when the multicast started."""
     fault_steps: list[tuple[int, int, int]] = field(default_factory=list)
@@ -287,7 +292,7 @@ class Monitor:
                 if node in (arrivals_ns := self.session.arrivals_ns[run.number]):
                     if change.kind == "kill":
                         run.fault_steps.append((time_ns, node, -1))
-                    elif self._restart_loses_rumors:  # the node's first arrival becomes history
+                    elif self._restart_loses_rumors:  # keep the first arrival only as a step
                         run.fault_steps.append((arrivals_ns.pop(node), node, 1))
                     else:
                         run.fault_steps.append((time_ns, node, 1))

@@ -211,6 +211,7 @@ class Network(InstrumentedNetwork):
                 saved = catalog.fill(topology.name, saved, only_used=True)
             else:
                 saved = _format_dict_parameters(saved)
+            # `origin` records the topology and parameters that the user asked for, for saved runs.
             self._live_state.origin = Origin(topology.name, saved)
             for override in topology.overrides:
                 notices.warn(f"{topology.name}: {override}")
@@ -255,7 +256,8 @@ class Network(InstrumentedNetwork):
 
 
 def add_instruments(network: net.Network) -> None:
-    """Gives a running network the methods of `Network`. Its class may be defined by a script."""
+    """Gives a running network the methods of `Network`: gossip, adjustable loss and counters. The
+    network's class may be one that a script has defined."""
     kind = type(network)
     if issubclass(kind, net.Network) and not issubclass(kind, InstrumentedNetwork):
         bases = (InstrumentedNetwork,) if kind is net.Network else (kind, InstrumentedNetwork)

@@ -1,7 +1,8 @@
 """Decides how many live runs may be concurrent, and which to repeat because the machine was busy.
 
 The rules are those of experiments, in `testbed.runner.emulation.late_runs`, except that a repeat
-keeps the round length that the user has chosen.
+keeps the round length that the user has chosen. An `Order` is the start command for the agents,
+with the protocol, its options and the round length.
 """
 
 import math
@@ -26,8 +27,8 @@ _MAX_CONCURRENT_RUMORS = 10
 """Rumors that start together delay each other's start, and each makes the counters slower to
 read."""
 _INTERVAL_ROUNDS = 20
-"""An interval of a load measurement lasts at most this many rounds or `late_runs.PART_S`, whichever
-is longer."""
+"""An interval of a load measurement lasts at most this many rounds or `late_runs.PART_S` seconds,
+whichever is longer."""
 
 
 def describe_shared_state(order: Order, graph: Graph) -> str:
@@ -36,7 +37,9 @@ def describe_shared_state(order: Order, graph: Graph) -> str:
     if order.payload_bytes > MAX_SMALL:
         return "the hosts' queues for large messages"
     impairments = [*graph.impairments()]
+    # At `AMPLE_MBIT` or more, the queue of a rate limit is negligible.
     is_fast = all((each.rate_mbit or math.inf) >= link_state.AMPLE_MBIT for each in impairments)
+    # Find the impairments in use that keep state between packets, such as loss bursts.
     names = impairment_effects.list_used_fields(impairments, *impairment_effects.STATE)
     states = [link_state.STATES[name] for name in names if not (is_fast and name == "rate_mbit")]
     return f"the links' {abbreviate_distinct_names(states)}" if states else ""

@@ -3,7 +3,8 @@
 An experiment compares exact counts after its network has become idle. A script may keep gossiping,
 send other traffic, and use any kind of switch or queue. So this check starts from the agents' own
 records, which other traffic does not affect. It treats the links' drops and the datagrams in flight
-as upper bounds. The check is exact if the network is idle and carries no other traffic.
+as upper bounds. To locate a loss, it also balances each segment (the links and switches between
+routers) separately. The check is exact if the network is idle and carries no other traffic.
 
 These cases are reported as not checked: external programs, IP multicasts and broadcasts, and losses
 while a link is down or its impairments change.
@@ -90,6 +91,7 @@ class PacketBalance:
         self._monitor, self._session = monitor, monitor.session
         self._hosts = self._session.layout.hosts
         self._segments = Segments(self._net, self._session.layout, self._session.routers)
+        # `order` is the agents' start command. Large messages get larger socket buffers.
         large = order.payload_bytes > MAX_SMALL
         self._socket_capacity = kernel_counts.socket_capacity(LARGE_BUFFER_BYTES * large)
         self.loss_periods = LossPeriods(links, {host.name for host in self._hosts})
@@ -166,7 +168,7 @@ class PacketBalance:
             self._monitor.datagrams.restart()
         self._since_ns = self._monitor.datagrams.since_ns
         if self._first and not self._began_idle:
-            # A copy that was made and received since the reading would look like a loss.
+            # A duplicate that a link made and delivered since the reading would look like a loss.
             with suppress(TestbedError, OSError):
                 for (segment, term), packets in self._read_kernel_counts().terms.items():
                     if term == _COPIED:
@@ -224,6 +226,7 @@ class PacketBalance:
         kinds = self._collect_fault_kinds()
         if "link_down" in kinds:
             return "a link was down"
+        # A "weather" change sets new impairments on links.
         if "weather" in kinds or last.resets != self._first.resets:
             return "the links' loss or delay was changed during the run"
         return ""
@@ -246,7 +249,7 @@ class PacketBalance:
             terms[self._segments.get_host_segment(host.name), _SENT] += host_sent
             terms[self._segments.get_host_segment(host.name), _RECEIVED] += received
         if self._net.graph is None and "partition" in self._collect_fault_kinds():
-            for name, packets in undelivered.items():  # here, the hosts' firewalls partition
+            for name, packets in undelivered.items():  # host firewalls implement the partition
                 terms[self._segments.get_host_segment(name), _DROPPED_BY_FAULTS] += packets
             undelivered.clear()
         for change in self._list_changes():
@@ -321,9 +324,11 @@ class PacketBalance:
         for direction, shaped in self._links.read_counts():
             segment = segments.get_link_segment(*direction)
             lost = shaped.dropped if shaped.dropped_udp is None else shaped.dropped_udp
+            # Add the drops by full queues (`full_udp`) and by links that went down
+            # (`stranded_udp`), and the packets that the shaper may have corrupted (`doubtful`).
             terms[segment, _LOST] += lost + shaped.full_udp + shaped.stranded_udp + shaped.doubtful
             terms[segment, _COPIED] += shaped.copies_udp
-            in_flight[segment, _IN_FLIGHT] += shaped.held
+            in_flight[segment, _IN_FLIGHT] += shaped.held  # packets that are being delayed
         with self._monitor.lock:
             fault_drops = self._session.count_fault_drops()
             counts = [c for r in self._session.routers for c in self._session.counters.read(r)]

@@ -35,7 +35,8 @@ _MAX_DRAIN_S = 2.0
 
 
 class RunController:
-    """The agents of one `start_gossip` call. `order` has the settings that all their runs share."""
+    """The agents of one `start_gossip` call. `order` is their start command, with the settings that
+    all their runs share."""
 
     def __init__(
         self,
@@ -76,7 +77,7 @@ class RunController:
         if not self.monitor.running:
             for shaper in self.links.list_shapers():
                 shaper.redraw_states()  # a loss burst must not carry over from the last run
-                shaper.late_ms()  # resets earlier lateness, such as that of the network's start
+                shaper.late_ms()  # reading the lateness resets it, so earlier delays do not count
         self.balance.begin()
         return self.monitor.start(orders, description)
 
@@ -88,6 +89,7 @@ class RunController:
         self.check_link_lateness()
         impairments = self.links.read_by_direction().values()
         is_lossy_or_slow = any(each.loss_ratio or each.rate_mbit for each in impairments)
+        # `findings` collects warnings about an external program, some of which depend on this.
         monitor.session.findings.is_impaired |= bool(monitor.changes) or is_lossy_or_slow
         monitor.stop(runs)
         self._wait_until_drained()
@@ -99,6 +101,7 @@ class RunController:
         monitor = self.monitor
         deadline_s = time.monotonic() + _MAX_DRAIN_S
         previous = monitor.sample()
+        # The `fleet` is the hosts' processes. External programs may also send between runs.
         if not monitor.session.fleet.is_silent_between_runs or monitor.list_gossiping_runs():
             return
         while time.monotonic() < deadline_s:
@@ -116,8 +119,9 @@ class RunController:
             self.end_runs(monitor.running)
             monitor.sample()
         with suppress(TestbedError), monitor.lock:
-            monitor.injector.inject("join")
+            monitor.injector.inject("join")  # heals all partitions
         monitor.running = []
+        # Remember any change that a saved graph cannot represent, such as a new route.
         self._describer.record_undescribed_change(monitor.changes)
 
     def inject_host_fault(self, kind: str, nodes: set[int]) -> None:

@@ -32,7 +32,9 @@ from topologies.formats.wiring import abbreviate_distinct_names
 
 
 class LiveSession(Session):
-    """Runs agents and counters on a script's network, without building or shaping that network."""
+    """Runs agents and counters on a script's network, without building or shaping that network.
+    `order` is the agents' start command, and `findings` collects warnings about an external
+    program."""
 
     def __init__(self, net: Network, layout: Layout, order: Order, trace: Path) -> None:
         graph, self.findings = layout.graph, ProgramFindings()
@@ -61,6 +63,8 @@ class LiveSession(Session):
             stack.callback(os.close, descriptor := netns_of(node))
             return descriptor
 
+        # `sides` names the subnet or link behind each interface of each router. It is None if the
+        # testbed built the network from a graph, and not from a Mininet `Topo`.
         graph, sides = self.layout.graph, self.layout.interface_targets
         self._namespaces = [open_netns(host) for host in self.layout.hosts]
         if self.program is None:
@@ -100,12 +104,14 @@ class LiveSession(Session):
                     'with several routers; let testbed.Network("./script.py") build the network'
                 )
             stack.callback(Multicast(nodes, graph, sides).close)
-        if graph.near:
+        if graph.near:  # a radio network, in which only nearby nodes hear a broadcast
             self._fault_rules = FaultRules(self.net, graph)
             stack.callback(self._fault_rules.close)
 
     @cached_property
     def rules(self) -> Any:
+        """The firewall rules that implement partitions: on the routers of a network that was built
+        from a graph, and otherwise on the hosts."""
         if self.layout.interface_targets is None:
             return super().rules
         rules = PartitionRules(self._host_names, self._namespaces, self._addresses)

@@ -26,6 +26,7 @@ class Rumor:
         run = self.run
         if timeout_s:
             timeout_s = check_positive("timeout_s", timeout_s)
+        # `Horizon` decides when to stop waiting. `run.order` has the run's settings.
         horizon = Horizon(WaitLimit(time.monotonic_ns(), run.order.round_s, timeout_s))
         self.monitor.reopen(run)
         try:
@@ -35,6 +36,7 @@ class Rumor:
                 yield
         finally:
             if not run.end:
+                # Keep the counter readings from the time at which the wait was abandoned.
                 run.given_up = self.take_last_sample()
         if self.monitor.failure:
             self.monitor.check()
@@ -70,6 +72,7 @@ class Rumor:
         missing = self.run.alive - reached
         if not (reached and missing):
             return False
+        # `parted` says whether two nodes cannot reach each other.
         return all(faults.parted(one, other) for one in reached for other in missing)
 
     def list_reach_steps(self) -> list[tuple[int, int, int]]:
@@ -81,7 +84,8 @@ class Rumor:
             return sorted([*self.run.fault_steps, *arrivals])
 
     def take_last_sample(self) -> Sample:
-        """Returns the sample from the run's end, or a new one if the run has not ended."""
+        """Returns the sample (reading of all counters) from the run's end, or a new one if the run
+        has not ended."""
         return self.run.end or self.monitor.sample()
 
 

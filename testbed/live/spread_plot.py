@@ -34,7 +34,9 @@ def _select_panels(series: SpreadSeries) -> list[str]:
 
 
 def draw(series: Sequence[SpreadSeries]) -> Figure:
-    """Draws one panel for each kind of curve that any of the series has."""
+    """Draws one panel for each kind of curve that any of the series has. A series has the curves of
+    one multicast: `reach` (hosts with the rumor), `convictions` (failure reports) and
+    `core_packets`."""
     names = [name for name in _PANELS if any(name in _select_panels(each) for each in series)]
     figure, _ = theme.make_canvas(len(names), width=4.8 + 2.6 * len(names), shared=False)
     panels = dict(zip(names, figure.axes, strict=True))

@@ -1,4 +1,8 @@
-"""Computes the data for the plot of live gossip, which `spread_plot` draws."""
+"""Computes the data for the plot of live gossip, which `spread_plot` draws.
+
+A run's `samples` are its readings of the packet counters, and `closed` is the reading from when it
+became complete. `gossip.order` has the settings with which the agents were started.
+"""
 
 import itertools
 import math

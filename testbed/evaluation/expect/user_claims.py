@@ -2,6 +2,10 @@
 
 Thresholds are tested in each run directory. Growth rates and comparisons are tested on the rows of
 all trials together. `entry.evaluate` calls both steps.
+
+A `Bound` is a user's claim of any of these kinds; a threshold is also called a numeric bound. A
+trial is the run directory of one point of a sweep, and a row summarizes one cell. The function
+`advise` turns a suggested change of settings into advice for the user.
 """
 
 import json
@@ -36,7 +40,9 @@ class TrialVerdicts(NamedTuple):
 
     claims: Sequence[Bound]
     on_numbers: Sequence[Verdict]
+    """The verdicts on the numeric bounds."""
     evidence: str
+    """Whether the runs were "emulated" or "simulated"."""
     configurations: Collection[Configuration] = ()
     """The configurations that a claim names, and that have runs in this trial."""
 
@@ -92,6 +98,7 @@ def combine_trials(
     verdicts = evaluate_series(rows, swept, advise) + remedy_text.add_bound_remedies(
         on_numbers, rows, advise
     )
+    # The claims that got a verdict. `set_limit` restores each to the form that the user stated.
     results = [
         set_limit(Bound(**each["claim"])) for verdict in verdicts for each in verdict.details[:1]
     ]
@@ -112,8 +119,9 @@ def combine_trials(
 
 
 def _advise_addition(missing: Configuration, rows: Sequence[Row], advise: Advise) -> str:
-    """Returns the remedy for a configuration without runs. An extension applies a value to all
-    protocols, so it need not name one. A protocol that never ran has no known source."""
+    """Returns the remedy for a configuration without runs. `--extend` applies a setting to all
+    protocols, so the advice need not name one. It cannot add a protocol that never ran, because the
+    result does not record that protocol's file."""
     settings = dict(missing)
     protocol = settings.pop(cell_choice.PROTOCOL, "")
     own = [
@@ -140,6 +148,7 @@ def _make_open_verdict(
         source="the experiment",
         expected="supported",
         conditions={"sizes": []},
+        # `blocks` lists the reasons why the runs cannot decide the claim.
         blocks=(reason,),
         runs=sum(row["runs"] for row in rows),
         evidence=evidence,

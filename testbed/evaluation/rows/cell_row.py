@@ -3,8 +3,9 @@ rows.
 
 `cell_summary.summarize_cells` makes them. They are plain dictionaries, which users' programs read,
 too. Besides the fields of `Row`, a row has an `Entry` under the name of each metric that applies to
-its cell. A user's setting could have the same name as a field, so settings are stored apart. Only
-`flatten` joins the two, for the output that users read.
+its cell. A user's setting could have the same name as a field, so swept settings are stored
+separately, in `_point`. Only `flatten` merges them with the fields, for the output that users
+read.
 """
 
 from collections.abc import Collection, Mapping
@@ -17,20 +18,24 @@ class Entry(TypedDict, total=False):
     mean: float | None
     """None if some value is infinite. For a metric such as `p99`, it is that percentile."""
     is_lower_bound: bool
-    """Only there if a percentile depends on deliveries that runs did not wait for, or if the rates
-    that virtual time ignores may raise a time by over 5%."""
+    """Present only if a percentile depends on deliveries that the runs did not wait for, or if a
+    time may be over 5% too short because virtual time ignores the links' rates."""
     sd: float | None
     low: float | None
     high: float | None
     """The 95% interval; None without a mean, for a single sample, and for equal samples."""
     n: int
+    """The number of values."""
     infinite: int
+    """How many of the values are infinite."""
     draws: int
     """The number of independent samples, if runs shared their random faults."""
     student_half_width: float
+    """Half the width of Student's t interval, for tests of differences. It is present only if the
+    module `intervals` has replaced that interval."""
     binomial_trials: int
-    """These two are only there if `intervals` has replaced Student's interval. Tests of
-    differences need the first one. The second is 0 unless the interval is a binomial one."""
+    """The number of trials of a binomial interval, or 0 for another kind of interval. It is present
+    together with `student_half_width`."""
 
 
 class Row(TypedDict, total=False):
@@ -48,6 +53,7 @@ class Row(TypedDict, total=False):
     fan_out: int | None
     replacement: bool | None
     retention: str | None
+    """The rule for when a host stops sending a rumor."""
     sources: str
     messages: int
     interval_s: float
@@ -57,44 +63,60 @@ class Row(TypedDict, total=False):
     clock: str
     round_s: float
     given_round_s: float | None
-    """None if the testbed chose the round."""
+    """The round length that the user set; None if the testbed chose it."""
     has_period: bool
+    """Whether the protocol or program has a gossip period."""
     has_default_warm_up: bool
     duration_s: float | None
     only_detects: bool
+    """Whether the runs measure only failure detection."""
     live: bool
     """Whether a script or the prompt made the runs."""
 
     # Loss and faults
     path_loss: tuple[float, float]
+    """The smallest and the largest loss ratio between two hosts."""
     other_losses: tuple[str, ...]
+    """A phrase for each cause of loss that `path_loss` does not include."""
     loss_is_initial: bool
+    """Whether `loss_ratio` applies only until a fault replaces it."""
     faults: str
     fault_kinds: list[str]
     fault_settings: dict[str, Any]
     late_faults: dict[str, dict[str, int]]
-    """The number of runs, by the way in which a fault was late, and by its kind."""
+    """The number of runs in which a fault began too late to have an effect. The keys are how late
+    it was, such as "after_end", and then the kind of fault."""
     has_endless_churn: bool
 
     # How the runs ended
     runs: int
     voided: int
     stopped_runs: int
+    """The number of runs that were stopped at their time limit. The next two fields give the length
+    of the shortest and the longest of them."""
     stopped_after_rounds: int | None
     last_stopped_after_rounds: int | None
     stalled_rounds: int | None
+    """For at least this many final rounds, the stopped runs sent and delivered no payload."""
     runs_reaching_all: int
     runs_cut_short: int
+    """The number of runs whose costs are lower bounds, because the time limit ended the count."""
     runs_without_multicast: int
     runs_partly_sent: int
+    """The number of runs that sent only some of their planned multicasts."""
     runs_before_fault: int
+    """The number of runs that ended before one of their faults began."""
     runs_within_fault: int
+    """The number of runs that ended while a temporary fault was still active."""
     runs_with_reports_due: int
+    """The number of runs that ended before all hosts had reported a failure."""
     runs_with_failed_source: int
     runs_with_restarted_receiver: int
     runs_with_forgotten: int
+    """The number of runs in which a host had the multicast, but no longer had it at the end."""
     runs_with_second_delivery: int
     missed_pattern: dict[str, Any] | None
+    """What the missed hosts have in common, such as "began in s2 and missed all of s1"."""
 
     # Where the load was
     core_routers: int
@@ -102,26 +124,35 @@ class Row(TypedDict, total=False):
     busiest_link: str
     busiest_is_switch: bool
     busier_than_core: str
+    """The router or ring that carried clearly more packets than an automatically chosen core."""
     crossings_are_core_load: bool
+    """Whether the core's counters match the packets that hosts sent to other subnets."""
 
     # What limits the figures
     cost_until: str
     """Until when the costs were counted; "" if they are totals."""
     ends_at_last_delivery: bool
     measured_rounds: list[int]
-    """The lengths of the shortest and the longest saturated run."""
+    """The lengths of the shortest and the longest saturated run, in which all hosts gossip."""
     interval_omits: list[str]
+    """The sources of error that the confidence intervals do not include."""
     load_not_measurable: str
+    """Why the load that an external program's multicasts add cannot be measured; otherwise ""."""
     late_by_polling: dict[str, float]
+    """By metric, the mean delay that polling an external program has added."""
     ask_s: float
+    """The polling interval."""
     omitted_delay: dict[str, float]
     """By how much each time may be too short, because virtual time ignores the links' rates."""
     receive_p99_s: float
+    """The 99th percentile of the agents' delay in handling a packet, averaged over the runs."""
 
     # What the user asked for
     about_load: bool
+    """Whether the experiment measures an external program's load instead of its latency."""
     chosen_metrics: list[str]
     bounds: list[dict[str, Any]]
+    """The verdict on each numeric limit that the user claims."""
 
     # Only in some rows
     _point: Mapping[str, Any]
@@ -131,15 +162,18 @@ class Row(TypedDict, total=False):
     reach_shares: dict[str, float]
     """The fraction of hosts for `rounds_to_reach` and `seconds_to_reach`, if a claim names one."""
     abandoned_runs: int
+    """The number of runs that are void because a script saved them while they were still
+    spreading."""
     slow_timer: dict[str, Any]
+    """A protocol timer whose long period biases the measured load."""
     laws: list[dict[str, Any]]
     """An entry for each growth rate that the user claims."""
     comparisons: list[dict[str, Any]]
     planned: dict[str, Any]
-    """The fields that have other values without the runs that were added to decide claims. It is
-    only present if a claim needs them."""
+    """The values that the row has without the runs that were added to decide claims. It has only
+    the fields that differ, and is present only if a claim needs them."""
     recorded_runs: int
-    """The number of all runs, in a row that summarizes only the planned ones."""
+    """The total number of runs, in a row that excludes such added runs."""
     label: str | float
     faults_in_words: str
     """These two are only in the rows of a script, see `row_settings.describe_script`."""

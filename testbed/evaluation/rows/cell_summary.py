@@ -1,5 +1,10 @@
 """Summarizes each cell in one row: the mean, standard deviation and 95% confidence interval of each
-metric, over the cell's runs that are not void."""
+metric, over the cell's runs that are not void.
+
+`cell_row.Row` explains the fields. A batch is a group of runs whose packets the routers counted
+together. In a saturated run, all hosts gossip continuously, and only the load is measured. The
+horizon is a run's time limit.
+"""
 
 import json
 import math
@@ -52,7 +57,8 @@ LEVEL = 0.95
 """The confidence level of the intervals."""
 _MTU = 1500
 MAX_OMITTED = 0.05
-"""A time is shown as a lower bound if ignored rates may raise it by more than this fraction."""
+"""Virtual time ignores the links' rates. If that may have shortened a time by more than this
+fraction, the time is shown as a lower bound."""
 
 
 def summarize_cells(tables: RunTables) -> list[Row]:
@@ -74,16 +80,20 @@ def _compute_rows(tables: RunTables) -> list[Row]:
 
 
 def _add_planned_fields(rows: Sequence[Row], tables: RunTables) -> None:
-    """Adds `planned` to each row with added runs, if a test of its means needs a fixed sample."""
-    on_means = [bound for bound in read_bounds(tables.manifest) if bound.of_mean]
+    """Adds the field `planned`, a summary of only the originally planned runs, to each row that got
+    further runs to decide a claim. This is done only if a test of means needs a fixed sample
+    size."""
+    mean_bounds = [bound for bound in read_bounds(tables.manifest) if bound.of_mean]
     cells = cell_conditions.read_conditions(tables).values()
-    if not any(means.needs_fixed_sample(bound, cell) for bound in on_means for cell in cells):
+    if not any(means.needs_fixed_sample(bound, cell) for bound in mean_bounds for cell in cells):
         return
     if (planned := planned_runs.select_planned_runs(tables)) is tables:
         return
-    for row, own in zip(rows, _summarize_runs(planned), strict=True):
-        if own["runs"] < row["runs"]:
-            row["planned"] = {name: value for name, value in own.items() if value != row.get(name)}
+    for row, planned_row in zip(rows, _summarize_runs(planned), strict=True):
+        if planned_row["runs"] < row["runs"]:
+            row["planned"] = {
+                name: value for name, value in planned_row.items() if value != row.get(name)
+            }
 
 
 def _summarize_runs(tables: RunTables) -> list[Row]:
@@ -120,7 +130,7 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
         row["about_load"] = added_load.is_load_experiment(tables)
         row["load_not_measurable"] = added_load.get_unmeasurable_reason(tables, row["cell"])
         row["only_detects"] = bool(streams.is_detection_only(tables)[runs["run"]].any())
-        _remove_false_rate_variance(row)
+        _collapse_false_conviction_interval(row)
         row["live"] = "script" in tables.manifest
         row |= row_settings.describe_script(conditions)
         row["loss_is_initial"] = conditions.replaces_loss(is_live=row["live"])
@@ -129,6 +139,7 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
         if abandoned := censoring.count_abandoned_runs(runs):
             row["abandoned_runs"] = abandoned
         for bound in read_bounds(tables.manifest):
+            # `hosts` is the fraction of hosts in a claim such as the time to reach 90% of them.
             if bound.hosts and bound.metric in row:
                 row.setdefault("reach_shares", {})[bound.metric] = bound.hosts
         for name, values in samples.items():
@@ -140,6 +151,7 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
         ):
             name = "delivery_ratio" if "delivery_ratio" in samples else "coverage"
             entry["min_coverage"] = float(counted_runs[name].min()) if name in samples else 0.0
+            # A "law" is a claimed growth rate, such as O(log N).
             row.setdefault("laws" if entry["law"] else "comparisons", []).append(entry)
         row["missed_pattern"] = missed_patterns.get(row["cell"])
         _add_receive_lag(row, tables, valid_runs)
@@ -201,6 +213,7 @@ def _add_metrics(
 ) -> dict[str, estimates.Floats]:
     """Adds an entry for each metric of this `level`, "run" or "batch", that has values in `table`.
     Returns the independent samples of these metrics."""
+    # A metric's `OF` says whether it has a value per run or per batch.
     metric_names = [n for n in metrics.names() if level == metrics.load(n).OF and n in table]
     # The batches of older results do not name their runs, so each counts as a separate run.
     unnamed = -1 - np.arange(len(table))
@@ -208,6 +221,7 @@ def _add_metrics(
     samples = {}
     for name, column in zip(metric_names, table[metric_names].to_numpy(float).T, strict=True):
         if len(values := column[~np.isnan(column)]):
+            # Runs with the same draw of random faults are not independent, and form one sample.
             draws = fault_draws.count_shared(tables, run_numbers[~np.isnan(column)])
             if level == "batch" and not draws:
                 values = independent_runs.make_samples(tables, table.index, column)
@@ -264,9 +278,9 @@ def _add_omitted_delays(row: dict[str, Any], tables: RunTables, runs: pd.Series[
                 row[name] |= {"is_lower_bound": True, "low": None, "high": None}
 
 
-def _remove_false_rate_variance(row: dict[str, Any]) -> None:
-    """Shrinks a detector's interval of `false_conviction_rate` to its mean, if all runs made
-    equally many false convictions."""
+def _collapse_false_conviction_interval(row: dict[str, Any]) -> None:
+    """Shrinks the interval of `false_conviction_rate` to its mean, if a failure detector made
+    equally many false convictions (reports that a live host has failed) in all runs."""
     false_conviction_rate = row.get("false_conviction_rate")
     if false_conviction_rate and row["only_detects"] and row["false_convictions"]["sd"] == 0:
         # All runs have the same count, so the rates differ only by the runs' lengths. An
@@ -279,6 +293,7 @@ def _remove_false_rate_variance(row: dict[str, Any]) -> None:
 
 
 def _add_receive_lag(row: dict[str, Any], tables: RunTables, valid_runs: pd.DataFrame) -> None:
+    """Adds the agents' delay in handling packets, if the row's times are shown in milliseconds."""
     if is_shown_in_ms(row) and "receive_p99_s" in tables.runs:
         receive_lag_s = tables.runs["receive_p99_s"][
             tables.runs["run"].isin(valid_runs["run"])
@@ -297,6 +312,7 @@ def _add_bound_verdicts(rows: Sequence[Row], tables: RunTables) -> None:
             entry |= {
                 "verdict": verdict.verdict,
                 "measured": float(verdict.measured) if has_figure else None,
+                # The fraction of runs that must meet the bound, unless the bound is on the mean.
                 "share": None if Bound(**detail["claim"]).of_mean else verdict.predicted,
                 "runs": detail["runs"] if has_figure else 0,
             }
@@ -344,6 +360,7 @@ def _summarize_endings(
     planned_multicasts = (
         streams.count_planned_multicasts(valid_runs).max() if conditions.run.kind == "stream" else 1
     )
+    # A fault that "lifts" ends other faults, as `heal` does.
     harmful_faults = [fault for fault in conditions.faults if not fault.record.lifts]
     are_faults_temporary = harmful_faults and all(
         fault.for_s or fault.for_rounds for fault in harmful_faults
@@ -386,7 +403,9 @@ def _summarize_endings(
             spread.ends_with_second_delivery(tables)[run_outcomes.index].sum()
         ),
         "has_endless_churn": any(
-            fault.away_rounds and not (fault.for_s or fault.for_rounds) for fault in harmful_faults
+            # Only churn has `away_rounds`, the mean time for which a node stays away.
+            fault.away_rounds and not (fault.for_s or fault.for_rounds)
+            for fault in harmful_faults
         ),
         "runs_reaching_all": int((run_outcomes["reached"] == conditions.nodes).sum()),
     }
@@ -397,6 +416,7 @@ def _find_runs_with_failed_source(tables: RunTables) -> pd.Series[Any]:
     """Returns the numbers of the runs in which a source was down or cut off at the end."""
     run, host = select_event_columns(tables, "multicast", "run", "host")
     sources = pd.DataFrame({"run": run, "host": host})
+    # A "correct" node is up and not cut off.
     return sources["run"].drop(select_correct_nodes(tables, sources).index)
 
 
@@ -446,6 +466,7 @@ def _describe_routers(
     graph = networks.rebuild_graph(cell)
     core_fields: dict[str, Any] = {"core_routers": len(graph.cores)} if graph.cores else {}
     if graph.core_is_chosen:
+        # These protocols avoid the core by design.
         spares_core = cell["protocol"] in core_counts.SPARE_CORE
         if busier := find_busier_than_core(tables, cell["index"], graph, spares_core=spares_core):
             core_fields["busier_than_core"] = busier

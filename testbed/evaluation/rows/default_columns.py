@@ -1,4 +1,8 @@
-"""Chooses the metrics that a plain table of means, or `compare`, shows by default."""
+"""Chooses the metrics that a plain table of means, or `compare`, shows by default.
+
+A row summarizes one cell. In a saturated run, all hosts gossip continuously, and only the load is
+measured. A conviction is a failure detector's report that a host has failed.
+"""
 
 from collections.abc import Sequence
 
@@ -16,18 +20,26 @@ from testbed.evaluation.rows.figures import Figure
 
 
 def _choose_table_kind(rows: Sequence[Row]) -> str:
-    """Returns the kind of table for these rows, such as "rounds" or "stream". A metric gets a
-    column if its `shown_in` names that kind."""
+    """Returns the kind of table for these rows, which selects the metrics whose `shown_in` names
+    it.
+
+    The kinds are "rounds" for single multicasts, "stream" for a series of multicasts, "detectors"
+    for failure detection alone, "members" for failure detection during a stream, "programs" for
+    external programs, and "maelstrom" for programs that use the Maelstrom test protocol. "at_once"
+    is for protocols whose times are in milliseconds, mostly because they forward on receipt.
+    """
     has_streams = any(map(cell_row.is_stream, rows))
     results = [row for row in rows if figures.has_result(row)]
     if figures.has_detection_only(rows):
         return "detectors"
+    # `noticed` is the fraction of the expected failure reports that were made.
     if has_streams and any("noticed" in row for row in rows):
         return "members"
     if any("maelstrom_valid" in row for row in rows):
         return "maelstrom"
     if figures.has_programs(rows):
         return "program_stream" if has_streams else "programs"
+    # `outdated` is the fraction of replicas with stale data.
     if results and all(is_shown_in_ms(row) and "outdated" not in row for row in results):
         return "stream_at_once" if has_streams else "at_once"
     return "stream" if has_streams else "rounds"
@@ -40,9 +52,9 @@ def choose_default_columns(rows: Sequence[Row]) -> list[Figure]:
         shown = [name for name in shown if name != "traffic"]
         if any(row.get("topology") != "two_subnets" for row in rows):
             shown += figures.BUSIEST.values()
-    if any("outdated" in row for row in rows):  # it says more than `different_states`
+    if any("outdated" in row for row in rows):  # it is more informative than this metric
         shown = [name for name in shown if name != "different_states"]
-    if all("rounds_to_agreement" in row for row in rows):  # it takes the place of these
+    if all("rounds_to_agreement" in row for row in rows):  # it replaces these two
         shown = [name for name in shown if name not in ("rounds_to_half", "rounds_to_all")]
     if any(figures.figure("false_convictions").mean(row).value > 0 for row in rows):
         shown.append(figures.FALSE_RATE)
@@ -50,21 +62,22 @@ def choose_default_columns(rows: Sequence[Row]) -> list[Figure]:
         shown.insert(shown.index(figures.FALSE_RATE), "false_convictions")
     if any(figures.figure("pause_convictions").mean(row).value > 0 for row in rows):
         shown.append("pause_convictions")
+    # `CROSSINGS` is the core load as computed from the senders' traces.
     if (load := load_metric.choose_core_load(rows)) and load.metric == load_metric.CROSSINGS:
         shown = [load.metric if name == figures.LOAD else name for name in shown]
     return figures.columns(rows, shown)
 
 
 MIN_RUNS = 2
-"""The fewest runs for an interval."""
+"""The minimum number of runs for a confidence interval."""
 
 
 def choose_load_metrics(rows: Sequence[Row]) -> list[str]:
     """Returns one metric each for the load of the core, between top-level groups and of the busiest
-    link, as far as the `rows` have them. The busiest router is added if a core is missing or may be
-    wrongly chosen."""
+    link, if the `rows` have such a metric. The busiest router is added if a core is missing or may
+    be wrongly chosen."""
     per_round = not any(cell_row.is_stream(row) or cell_summary.is_shown_in_ms(row) for row in rows)
-    per_round &= not figures.has_programs(rows)  # their periods differ
+    per_round &= not figures.has_programs(rows)  # programs have different gossip periods
     units = ["round", "multicast"] if per_round or figures.is_saturated(rows) else ["multicast"]
     core = ["core_packets_per_multicast", "added_core_packets"]
     if "round" in units:
@@ -76,8 +89,8 @@ def choose_load_metrics(rows: Sequence[Row]) -> list[str]:
         ]
 
     def choose_best_metric(names: Sequence[str]) -> list[str]:
-        """Returns the first of the metrics that the most rows have, if possible with an interval
-        and on equal terms."""
+        """Returns the first of the metrics that the most rows have, preferably one that has a
+        confidence interval and was counted over the same kind of period in all rows."""
         counts = {
             name: [cell_row.get_entry(row, name)["n"] for row in rows if name in row]
             for name in names

@@ -8,7 +8,8 @@ from testbed.spelling import join_words
 from topologies.graph import GraphError
 
 MAX_VALUES = 5
-"""More values are given as a range, and more hosts as their number."""
+"""The maximum number of values that a text lists. More values are summarized as a range or a
+count."""
 
 
 _FAULT_LABELS = {
@@ -26,9 +27,11 @@ _FAULT_LABELS = {
 
 def name_live_faults(cell: Conditions) -> str:
     """Returns the faults of a script as the name of a row: "h8 killed; healed in round 6". Faults
-    get different names unless they differ only in a weather's profile."""
+    get different names unless they differ only in the schedule of a `weather` fault, which changes
+    the impairments of links over time."""
     names = []
     for fault in cell.faults:
+        # `sets` are the sides of a partition. Other faults affect one link or one set of nodes.
         sides = (
             join_words(list_host_ranges(side, cell)) if isinstance(side, tuple) else side
             for side in fault.sets or [fault.link or fault.nodes]
@@ -44,7 +47,7 @@ def name_live_faults(cell: Conditions) -> str:
 
 
 def list_host_ranges(nodes: Sequence[int], cell: Conditions) -> list[str]:
-    """Returns the names of some hosts, with "h1-h4" for three or more names in a series."""
+    """Returns the names of some hosts, with "h1-h4" for three or more consecutive names."""
     try:
         names = [cell.graph.hosts[node].name for node in nodes]
     except GraphError:  # a stored result whose topology is not known here
@@ -55,7 +58,9 @@ def list_host_ranges(nodes: Sequence[int], cell: Conditions) -> list[str]:
         if not spans or spans[-1][-1] != previous:
             spans.append([])
         spans[-1].append(name)
-    return [text for own in spans for text in ([f"{own[0]}-{own[-1]}"] if len(own) > 2 else own)]
+    return [
+        text for span in spans for text in ([f"{span[0]}-{span[-1]}"] if len(span) > 2 else span)
+    ]
 
 
 def format_numbers(numbers: Iterable[float], as_percent: bool = False) -> str:

@@ -1,8 +1,13 @@
 """Chooses and formats the figures that describe some cells: how much arrived, how long it took, and
 what it cost.
 
-The headline, the table and `compare` all take their figures from `of`. A `Figure` has the unit of
-its metric, and a `Topic` says which hosts or messages it counts, so these outputs always agree.
+A row summarizes one cell. The headline (a result's summary sentence), the table and `compare` all
+take their figures from the function `of`. A `Figure` has the unit of its metric, and a `Topic` says
+which hosts or messages it counts, so these outputs always agree.
+
+A cost is a total if it was counted until the protocol stopped sending, and is partial otherwise. A
+row's field `cost_until` says when a partial count ended. The module `equal_terms` checks whether
+rows were measured in comparable ways.
 """
 
 import math
@@ -23,7 +28,8 @@ from testbed.evaluation.rows.cell_summary import LEVEL, has_large_messages, is_s
 
 @dataclass(frozen=True)
 class Mean:
-    """A mean over runs, with its 95% interval. A single run has none, nor do equal runs."""
+    """A mean over runs, with its 95% interval. There is no interval for a single run, or if all
+    runs have the same value."""
 
     value: float
     low: float
@@ -64,15 +70,15 @@ class Mean:
 
     @property
     def is_rough(self) -> bool:
-        """Whether there are too few runs for a useful interval, because Student's reaches below
-        0."""
+        """Whether there are too few runs for a useful interval, because Student's t interval
+        extends below 0."""
         return self.value < self._half_width and not self.binomial_trials
 
     @property
     def estimate(self) -> Estimate:
         df = max(self.samples - 1, 1)
-        widths = Estimate(0.0, 1.0, df).interval(LEVEL).high
-        return Estimate(self.value, self._half_width / widths, df)
+        t_quantile = Estimate(0.0, 1.0, df).interval(LEVEL).high
+        return Estimate(self.value, self._half_width / t_quantile, df)
 
     @property
     def has_variance(self) -> bool:
@@ -114,9 +120,9 @@ class Figure:
     head: str
     """The heading of its column."""
     unit: str = ""
-    """What follows the number in a sentence; `{s}` ends a plural."""
+    """The unit that follows the number in a sentence. `{s}` becomes "s" in the plural."""
     factor: float = 1.0
-    """Converts from the unit of the metric."""
+    """The factor that converts the metric's own unit to the displayed unit."""
 
     def mean(self, row: Row) -> Mean:
         """Returns the row's mean in the displayed unit. It is infinite if a run's value is, and NaN
@@ -132,7 +138,7 @@ class Figure:
 
     @property
     def plural(self) -> str:
-        """The unit without a number."""
+        """The unit in the plural."""
         return self.unit.format(s="s")
 
     def counted(self, rows: Sequence[Row]) -> str:
@@ -148,9 +154,9 @@ class Figure:
 
     def _find_defined_count_end(self, rows: Sequence[Row]) -> str:
         """Returns `cost_until` for a metric whose definition ends the count; otherwise ""."""
-        if self.metric == _TO_LAST and any(hosts("missed", row) > 0 for row in rows):
+        if self.metric == _TRAFFIC_TO_LAST and any(hosts("missed", row) > 0 for row in rows):
             return "until the last delivery"
-        if self.metric in (_TO_LAST, "core_crossings_per_round"):
+        if self.metric in (_TRAFFIC_TO_LAST, "core_crossings_per_round"):
             return LAST_DELIVERY
         return ""
 
@@ -161,13 +167,15 @@ class Figure:
 
 
 FALSE_RATE, BANDWIDTH = "false_conviction_rate", "sent_bytes_per_second"
-_TO_LAST = "traffic_to_last"
+"""The rate of false failure reports, and the bytes sent per second."""
+_TRAFFIC_TO_LAST = "traffic_to_last"
+"""The traffic until the last delivery."""
 _IN_SECONDS = {"rounds_to_all": "seconds_to_all", "t_last": "seconds_to_last"}
 """The metrics that replace a time in rounds if protocols forward on receipt."""
 
 
 _METRIC_NAMES = {"t_last": "rounds to last"}
-"""The metrics whose identifier does not explain itself."""
+"""Readable names for the metrics whose identifier is not self-explanatory."""
 
 
 def name_metric(name: str) -> str:
@@ -176,7 +184,8 @@ def name_metric(name: str) -> str:
 
 
 def figure(metric: str) -> Figure:
-    """Returns the heading, unit and scale with which a metric is shown, also a user's own."""
+    """Returns the heading, unit and scale with which a metric is shown. The metric may be
+    user-defined."""
     shown = display(metric)
     return Figure(metric, shown.head or name_metric(metric), shown.shown_as, shown.factor)
 
@@ -194,7 +203,7 @@ class Topic:
     """The metrics and phrases that describe one kind of run, such as a stream."""
 
     metric: str
-    """The metric of success. `of` picks the first topic whose metric all rows have."""
+    """The metric of success. The function `of` picks the first topic whose metric all rows have."""
     best: float | None
     """The value of `metric` if nothing went wrong: 0 or 1. None for a load."""
     whole: str
@@ -202,8 +211,9 @@ class Topic:
     part: str
     """The phrase for any other result. `{}` stands for the amount."""
     times: tuple[str, ...] = ()
+    """The metrics of time, in order of preference. The first that all rows have is used."""
     costs: tuple[str, ...] = ()
-    """Metrics in order of preference, like `times`. The first that all rows have is used."""
+    """The metrics of cost, which are chosen in the same way."""
     took: str = "in"
     """The words before the time of a single run."""
     _place: str = ""
@@ -220,7 +230,9 @@ MEMBERS = Topic(
     ("false_convictions",),
     took="in a mean of",
 )
+"""Failure detection. `noticed` is the fraction of the expected failure reports that were made."""
 FLIPS = Topic("misled", 0, "gave wrong data to no host", "gave wrong data to {} of the hosts")
+"""Bit flips. `misled` is the fraction of hosts that adopted the corrupted data."""
 REPLICAS = Topic(
     "outdated",
     0,
@@ -229,6 +241,7 @@ REPLICAS = Topic(
     ("rounds_to_agreement", "rounds_to_all"),
     ("core_packets_per_multicast", "traffic"),
 )
+"""Replicated data. `outdated` is the fraction of replicas that lack the last update."""
 STREAM = Topic(
     "delivery_ratio",
     1,
@@ -238,6 +251,7 @@ STREAM = Topic(
     ("msgs_per_op", "core_packets_per_multicast", "sent_bytes"),
     took="in a mean of",
 )
+"""A series of multicasts."""
 SINGLE = Topic(
     "residue",
     0,
@@ -246,11 +260,12 @@ SINGLE = Topic(
     ("rounds_to_all", "seconds_to_all"),
     ("traffic", "added_core_packets"),
 )
+"""A single multicast. `residue` is the fraction of hosts that it missed."""
 
 
 @dataclass(frozen=True)
 class Figures:
-    """The figures of some cells. One is None if not all cells have it."""
+    """The figures that summarize some cells. A field is None unless all cells have its metric."""
 
     topic: Topic | None
     time: Figure | None
@@ -294,49 +309,58 @@ def of(rows: Sequence[Row]) -> Figures:
     if is_saturated(rows):
         return Figures(_choose_load_topic(rows), None, None)
     topics = (MEMBERS, FLIPS, REPLICAS, STREAM, SINGLE)
-    topic = next((each for each in topics if rows and _find_shared([each.metric], rows)), None)
+    topic = next(
+        (each for each in topics if rows and _find_common_figure([each.metric], rows)), None
+    )
     if topic is None:
         return Figures(None, None, None)
     return Figures(topic, _choose_time(topic, rows), _choose_cost(topic, rows))
 
 
-def _find_shared(metrics: Sequence[str], rows: Sequence[Row]) -> Figure | None:
+def _find_common_figure(metrics: Sequence[str], rows: Sequence[Row]) -> Figure | None:
     """Returns the figure of the first metric that all rows have."""
     return next((figure(name) for name in metrics if all(name in row for row in rows)), None)
 
 
 def _choose_time(topic: Topic, rows: Sequence[Row]) -> Figure | None:
-    by_rounds = equal_terms.rounds_distort("seconds_to_all", rows)
-    by_seconds = has_programs(rows) and not by_rounds
-    times = [name for name in topic.times if by_seconds and name.startswith("seconds")]
-    time = _find_shared([*times, *topic.times], rows)
-    # If all rounds are "auto", their lengths only follow the load of the machine.
-    given = {row["nodes"] for row in rows if row.get("given_round_s")}
+    # Times in seconds mislead if the round lengths differ although the user did not ask for it.
+    seconds_mislead = equal_terms.rounds_distort("seconds_to_all", rows)
+    prefers_seconds = has_programs(rows) and not seconds_mislead
+    times = [name for name in topic.times if prefers_seconds and name.startswith("seconds")]
+    time = _find_common_figure([*times, *topic.times], rows)
+    # Ignore round lengths that the testbed chose, because they only reflect the machine's load.
+    sizes_with_round = {row["nodes"] for row in rows if row.get("given_round_s")}
     periods = {
-        (r["nodes"], r.get("given_round_s") or r["round_s"]) for r in rows if r["nodes"] in given
+        (r["nodes"], r.get("given_round_s") or r["round_s"])
+        for r in rows
+        if r["nodes"] in sizes_with_round
     }
-    rounds_differ = len(periods) > len(dict(periods)) and not by_rounds
+    rounds_differ = len(periods) > len(dict(periods)) and not seconds_mislead
     if time and rounds_differ and time.metric == "rounds_to_agreement":
         return None
     if time and time.metric in _IN_SECONDS and (rounds_differ or all(map(is_shown_in_ms, rows))):
-        return time if by_rounds else _find_shared([_IN_SECONDS[time.metric], time.metric], rows)
+        return (
+            time
+            if seconds_mislead
+            else _find_common_figure([_IN_SECONDS[time.metric], time.metric], rows)
+        )
     return time
 
 
 def _choose_cost(topic: Topic, rows: Sequence[Row]) -> Figure | None:
-    cost = _find_shared(topic.costs, rows)
-    counted = cost and cost.metric in ("traffic", "core_packets_per_multicast")
-    # A count of messages would hide their size. Times in ms also call for bytes.
-    large = counted and any(map(has_large_messages, rows))
+    cost = _find_common_figure(topic.costs, rows)
+    counts_messages = cost and cost.metric in ("traffic", "core_packets_per_multicast")
+    # A count of messages would hide their size. Rows with times in ms also show bytes.
+    large = counts_messages and any(map(has_large_messages, rows))
     if large or (topic is SINGLE and all(map(is_shown_in_ms, rows))):
-        cost = _find_shared(["sent_bytes"], rows) or cost
+        cost = _find_common_figure(["sent_bytes"], rows) or cost
     if cost and cost.metric == "sent_bytes":
         cost = choose_bytes_figure(rows)
     ends = {
         LAST_DELIVERY if r.get("ends_at_last_delivery") else r.get("cost_until", "") for r in rows
     }
     if cost and cost.metric == "traffic" and ends == {"", LAST_DELIVERY}:
-        cost = _find_shared([_TO_LAST], rows) or cost
+        cost = _find_common_figure([_TRAFFIC_TO_LAST], rows) or cost
     return cost
 
 
@@ -364,12 +388,12 @@ def _choose_load_topic(rows: Sequence[Row]) -> Topic | None:
 def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
     """Returns the columns of a table: counts of hosts if not all were reached, the metrics in
     `shown`, and the metrics of the headline. A column that no row has is left out."""
-    stated = of(rows)
+    headline = of(rows)
     by_metric = {name: figure(name) for name in shown}
     if LOAD in by_metric and any("added_core_packets" in row and LOAD not in row for row in rows):
         del by_metric[LOAD]  # runs that are shorter than a round have no rate per round
         by_metric["added_core_packets"] = figure("added_core_packets")
-    for each in (stated.topic and figure(stated.topic.metric), stated.time, stated.cost):
+    for each in (headline.topic and figure(headline.topic.metric), headline.time, headline.cost):
         if each:
             by_metric[each.metric] = each
     if BUSIEST["router"] in by_metric:
@@ -377,7 +401,7 @@ def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
         by_metric[name] = replace(by_metric[name], head=f"at busiest {device(rows)}")
     lost = [each for each in HOSTS[1:] if any(each.mean(row).value > 0 for row in rows)]
     lost = [replace(f, head=f"hosts {dead(rows)}") if f is _DEAD else f for f in lost]
-    # Of a stream, the fraction that arrived says more than the hosts that have all of it.
+    # For a stream, the delivery ratio is more informative than the hosts that got every message.
     single = not any(map(cell_row.is_stream, rows))
     counts = [_REACHED, *lost] if lost and (single or lost != [_MISSED]) else []
     counts = [] if has_detection_only(rows) else counts
@@ -401,7 +425,8 @@ def removed(row: Row) -> float:
 
 
 def has_receiver(row: Row) -> bool:
-    """Returns whether faults left more than one host on average, or one that was missed."""
+    """Returns whether a multicast had a possible receiver: faults left more than one host up and
+    connected on average, or some host was missed."""
     return bool(removed(row) < max(1, row["nodes"] - 1) or hosts("missed", row) > 0)
 
 
@@ -423,16 +448,19 @@ def dead(rows: Sequence[Row], *, dropping: str = "dropping") -> str:
 
 
 def stopped(row: Row, among: Sequence[Row] = ()) -> int:
-    """Counts the runs of a row that were stopped at their horizon. Returns 0 if the row and its
-    table (`among`) are about failure detection, where a dead host is meant to miss multicasts."""
-    of_members = all(MEMBERS.metric in each and cell_row.is_stream(each) for each in (row, *among))
-    of_members |= MEMBERS.metric in row and has_detection_only(among)
-    return 0 if of_members else int(row.get("stopped_runs", 0))
+    """Counts the runs of a row that were stopped at their horizon (time limit). Returns 0 if the
+    row and the other rows of its table (`among`) are about failure detection, where a dead host is
+    expected to miss multicasts."""
+    is_detection = all(
+        MEMBERS.metric in each and cell_row.is_stream(each) for each in (row, *among)
+    )
+    is_detection |= MEMBERS.metric in row and has_detection_only(among)
+    return 0 if is_detection else int(row.get("stopped_runs", 0))
 
 
 def horizon(row: Row, factor: float = 1.0) -> str:
-    """Formats the rounds after which a row's shortest stopped run ended, times `factor`. It rounds
-    down to a tenth, so that "more than" that stays true."""
+    """Formats the length in rounds of a row's shortest stopped run, multiplied by `factor`. It
+    rounds down to a tenth, so that the phrase "more than X rounds" remains true."""
     tenths = math.floor(10 * factor * (row["stopped_after_rounds"] or 0) + 1e-6)
     return f"{tenths / 10:.1f}".removesuffix(".0")
 
@@ -492,8 +520,9 @@ def numbers(values: Sequence[float]) -> list[str]:
 def span(
     values: Sequence[float], whole: float = 0, unit: str = "", *, in_order: bool = False
 ) -> str:
-    """Formats values as a range, `2 to 5`, or two values `in_order` as `5 and 2`. With `whole`,
-    they get enough digits not to look like 0 or like that total."""
+    """Formats values as a range, such as `2 to 5`. With `in_order`, two values keep their order, as
+    in `5 and 2`. If `whole` is given, the values are parts of that total, and get enough digits to
+    differ from both 0 and the total."""
     is_pair = in_order and len(values) == 2
     ends = values if is_pair else [min(values), max(values)]
     texts = [part_of(end, whole) for end in ends] if whole else numbers(ends)

@@ -1,9 +1,10 @@
-"""Fits the interval of a mean to its metric, for all tables, files and plots.
+"""Adapts the confidence interval of a mean to its metric, for all tables, files and plots.
 
-Student's interval is too short on the side of a long tail, so it is joined with the interval that
-corrects for skewness [Hall 1992], and cut at the ends of the metric's range. A metric that is 0 or
-1 in each run gets the exact binomial interval [Clopper and Pearson 1934]: 23 of 25 runs give 0.74
-to 0.99. Other equal runs say nothing about the variance, and get no interval.
+Student's t interval is too short on the side of a long tail. So it is widened to include the
+interval that corrects for skewness [Hall 1992], and then clipped to the metric's range. A metric
+that is 0 or 1 in each run gets the exact binomial interval [Clopper and Pearson 1934]: 23 of 25
+runs give 0.74 to 0.99. Any other metric gets no interval if all its values are equal, because they
+say nothing about the variance.
 """
 
 import math
@@ -22,7 +23,7 @@ STUDENT_KEYS = ("mean", "sd", "low", "high", "n", "infinite", "draws")
 
 _MIN_SKEWED_SAMPLES = 10
 """The skewness of fewer samples is mostly noise."""
-_EQUAL = 1e-8
+_EQUAL_TOLERANCE = 1e-8
 """Runs whose standard deviation is below this fraction of their mean differ only by rounding."""
 
 
@@ -36,13 +37,14 @@ def fit_interval(
         return entry
     mean, low, high = entry["mean"], entry["low"], entry["high"]
     replaced = entry | {"student_half_width": (high - low) / 2, "binomial_trials": 0}
-    if traits(metric).kind == "run_share":
+    if traits(metric).kind == "run_share":  # the metric is 0 or 1 in each run
         runs = entry.get("n", len(samples))
+        # `draws` is the number of independent samples, if runs shared their random faults.
         low, high = estimate_share(round(mean * runs), runs, entry.get("draws", 0)).interval(level)
         return replaced | {"low": low, "high": high, "binomial_trials": len(samples)}
-    if high - low <= _EQUAL * abs(mean):
+    if high - low <= _EQUAL_TOLERANCE * abs(mean):
         return replaced | {"low": None, "high": None}
-    if len(samples) >= _MIN_SKEWED_SAMPLES and entry["sd"] > _EQUAL * abs(mean):
+    if len(samples) >= _MIN_SKEWED_SAMPLES and entry["sd"] > _EQUAL_TOLERANCE * abs(mean):
         skewed = _compute_hall_interval(samples, level)
         low, high = min(low, skewed.low), max(high, skewed.high)
     floor, ceiling = traits(metric).find_range(row["nodes"], samples)
@@ -56,8 +58,8 @@ def _compute_hall_interval(samples: Floats, level: float) -> Interval:
     """Inverts Hall's cubic transformation of the t statistic, which removes its skewness."""
     count, mean, sd = len(samples), samples.mean(), samples.std(ddof=1)
     skewness = np.mean(((samples - mean) / sd) ** 3)
-    reach = scipy.special.ndtri((1 + level) / 2) / math.sqrt(count)
-    shifted = np.array([reach, -reach]) - skewness / (6 * count)
+    scaled_quantile = scipy.special.ndtri((1 + level) / 2) / math.sqrt(count)
+    shifted = np.array([scaled_quantile, -scaled_quantile]) - skewness / (6 * count)
     root = np.cbrt(1 + skewness * shifted)
     # This equals 3 (root - 1) / skewness, but is also defined for symmetric samples.
     low, high = mean - sd * 3 * shifted / (root**2 + root + 1)

@@ -2,6 +2,9 @@
 
 A load is counted by routers. The senders' traces replace these counts only if the counts confirm
 them in every cell.
+
+A row summarizes one cell. In a saturated run, all hosts gossip continuously, and only the load is
+measured. The top-level groups are the largest divisions of a network, such as its regions.
 """
 
 from collections.abc import Sequence
@@ -16,7 +19,8 @@ from testbed.evaluation.rows.cell_summary import is_shown_in_ms
 from testbed.evaluation.rows.figures import Figure
 
 CROSSINGS = "core_crossings_per_round"
-"""From the senders' traces. It ends at the last delivery, also for a protocol that stops later."""
+"""The packets per round that hosts sent to other subnets, from the senders' traces. The count ends
+at the last delivery, even if the protocol stops later."""
 
 GROUPS_PER_ROUND = "between_groups_packets_per_round"
 GROUPS_PER_MULTICAST = between_groups.PER_MULTICAST
@@ -87,13 +91,14 @@ def is_core_idle(rows: Sequence[Row]) -> bool:
 
 
 def choose_core_load(rows: Sequence[Row]) -> Load | None:
-    """Returns the core's load; None if no row has a count of it in a suitable unit. A program's
-    load that is not measurable counts as one."""
+    """Returns the metric of the core's load; None if no row has it in a suitable unit. A row also
+    counts as having it if the load of its external program is marked as not measurable."""
     if figures.has_detection_only(rows):
         return _choose_load_metric(
             {"core_bytes_per_second": "byte{s} per second"}, rows, "core load", CORE
         )
     load = _choose_load_metric(_CORE_UNITS, rows, "core load", CORE)
+    # If only some rows were measured until the protocol stopped, use a count with a common end.
     if load and equal_terms.mixes_windows(load.metric, rows) and has_crossings(rows):
         return replace(load, metric=CROSSINGS)
     return load
@@ -142,8 +147,8 @@ def _choose_load_metric(
 
 
 def mixes_rounds(metric: str, rows: Sequence[Row]) -> bool:
-    """Returns whether a metric is a rate per round, and rows of one size were given different
-    rounds. Always false for saturated runs."""
+    """Returns whether a metric is a rate per round, and the user set different round lengths for
+    rows of one network size. Always false for saturated runs."""
     if not traits(metric).is_per_round or figures.is_saturated(rows):
         return False
     rounds = {(row["nodes"], row.get("given_round_s")) for row in rows}
@@ -176,5 +181,6 @@ def describe_crossings(rows: Sequence[Row]) -> str:
 
 
 def get_busier_router(row: Row) -> str:
-    """Returns the router or ring that carried significantly more than a chosen core, or ""."""
+    """Returns the router or ring that carried significantly more than a core that the testbed chose
+    automatically, or ""."""
     return str(row.get("busier_than_core", ""))

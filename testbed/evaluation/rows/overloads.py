@@ -32,7 +32,8 @@ class Overload(NamedTuple):
     time_ratio: float
     """The fraction of the cell's time that these measurements cover."""
     longest_rounds: float
-    """The longest time that a link of the cell needed to carry its overloads of one run."""
+    """The longest time, in rounds, that a link of the cell needed to transmit the traffic that it
+    was offered during the congested measurements of one run."""
 
 
 def find_overloads(tables: RunTables) -> Iterator[Overload]:
@@ -52,11 +53,12 @@ def _find_worst_link(
     tables: RunTables, load: loads.CellLoad, cell: Conditions
 ) -> Iterator[Overload]:
     ends = [*zip(load.names("source"), load.names("target"), strict=True)]
-    ways = [cell.graph.link(source, target).leaving(source) for source, target in ends]
-    rate_mbit = np.array([way.rate_mbit or np.inf for way in ways])
-    counted = replace(load, carried=1.0)
-    mbit = 8e-6 * (counted.values("bytes") + ETHERNET_BYTES * counted.values("packets"))
-    mbit *= [1 - way.loss_ratio for way in ways]  # a lost packet takes no time on the link
+    impairments = [cell.graph.link(source, target).leaving(source) for source, target in ends]
+    rate_mbit = np.array([each.rate_mbit or np.inf for each in impairments])
+    # `carried` scales the counts down to what fits through a link. Use the full counts instead.
+    offered = replace(load, carried=1.0)
+    mbit = 8e-6 * (offered.values("bytes") + ETHERNET_BYTES * offered.values("packets"))
+    mbit *= [1 - each.loss_ratio for each in impairments]  # a lost packet takes no time on the link
     round_s = tables.runs.loc[tables.runs["cell"] == load.cell, "round_s"].max()
     seconds = load.values("rounds") * round_s
     is_congested = (seconds > 0) & (mbit / rate_mbit > seconds)
@@ -65,7 +67,7 @@ def _find_worst_link(
     congested_s = (seconds * is_congested).sum(axis=0)
     offered_mbit = (mbit * is_congested).sum(axis=0) / np.where(congested_s, congested_s, 1)
     worst = int(np.argmax(offered_mbit / rate_mbit))
-    batches = tables.batches["batch"].to_numpy()[load.batches]  # a run may be measured in parts
+    batches = tables.batches["batch"].to_numpy()[load.batches]  # a run may have many readings
     busy_s = pd.DataFrame(mbit / rate_mbit * is_congested).groupby(batches).sum()
     yield Overload(
         cell=load.cell,

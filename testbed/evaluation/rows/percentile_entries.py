@@ -1,5 +1,5 @@
-"""Computes a row's entries for the percentiles of all deliveries, and explains missing
-intervals."""
+"""Computes the latency percentiles, such as `p99`, for each cell's summary row, and explains why
+some of them have no confidence interval."""
 
 import math
 from collections.abc import Collection, Iterator, Sequence
@@ -14,6 +14,7 @@ from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
 
 MEANING = "percentiles cover all deliveries of all runs together"
+"""The note that explains the percentiles to users."""
 
 
 def summarize_percentiles(tables: RunTables, level: float) -> dict[int, dict[str, Entry]]:
@@ -22,9 +23,10 @@ def summarize_percentiles(tables: RunTables, level: float) -> dict[int, dict[str
         return {}
     values = {name: metrics.load(name).compute(tables) for name in PERCENTILES}
     entries: dict[int, dict[str, Entry]] = {}
-    for key, own in arrival_times.tabulate_latencies(tables).groupby("cell"):
-        cell, seconds = int(str(key)), own["seconds"].to_numpy()
-        runs, run_indexes = np.unique(own["run"], return_inverse=True)
+    for key, latencies in arrival_times.tabulate_latencies(tables).groupby("cell"):
+        cell, seconds = int(str(key)), latencies["seconds"].to_numpy()
+        runs, run_indexes = np.unique(latencies["run"], return_inverse=True)
+        # Runs with the same draw of random faults are not independent, and form one cluster.
         draws, clusters = np.unique(fault_draws.label_runs(tables, runs), return_inverse=True)
         for name, (fraction, min_runs) in PERCENTILES.items():
             value = float(values[name][cell])
@@ -33,14 +35,15 @@ def summarize_percentiles(tables: RunTables, level: float) -> dict[int, dict[str
             if len(draws) < len(runs):
                 entry["draws"] = len(draws)
             if math.isinf(value):
-                entry |= {"mean": None, "infinite": own["run"][np.isinf(seconds)].nunique()}
+                entry |= {"mean": None, "infinite": latencies["run"][np.isinf(seconds)].nunique()}
             elif value < percentiles.compute_percentile(seconds, fraction):
                 entry["is_lower_bound"] = True
             elif len(draws) >= min_runs:
-                # A delivery of unknown latency must neither raise the low end nor lower the other.
+                # If a run ended before a delivery, its latency is unknown. The low end uses the
+                # least possible value (`at_least_s`), and the high end uses infinity.
                 low, high = (
                     percentiles.estimate_interval(each, clusters[run_indexes], fraction, level)[end]
-                    for end, each in enumerate((own["at_least_s"].to_numpy(), seconds))
+                    for end, each in enumerate((latencies["at_least_s"].to_numpy(), seconds))
                 )
                 if math.isfinite(high):
                     margin = max(value - low, high - value)  # for tests of differences

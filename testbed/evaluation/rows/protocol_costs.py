@@ -1,11 +1,16 @@
-"""Compares protocols on one stream: how much arrives and when, and how many packets that takes as
-the group grows.
+"""Compares protocols on a stream (a series of multicasts): how much arrives and when, and how many
+packets that takes as the group grows.
 
-These are the numbers for the plot `third_approach`. They come from valid streams without faults
-other than lost datagrams. Statistics count runs; packets at the core are counted for all runs that
-took place together. Control is counted from the first multicast of a run to its last one. Some
-protocols send control as long as a run lasts, and would otherwise pay for the wait until the last
-node has everything.
+These are the numbers for the plot `third_approach`, which compares gossip with other multicast
+protocols. They come from valid runs without faults other than packet loss. Each run is one sample,
+except at the core, where the sample is a batch (the runs that took place together).
+
+Control packets, which carry no data, are counted from a run's first multicast to its last. Some
+protocols send them for as long as a run lasts, so a later end would add the wait for the slowest
+node to their cost.
+
+The column `evidence` is "emulated" or "simulated", and `variant` names the settings that
+distinguish the runs of one protocol.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -27,10 +32,11 @@ LEVEL = 0.95
 SERIES = [*variant_names.VARIANT, "evidence", "loss_ratio"]
 """Rows with the same values in these columns form one line of a plot, and have one exponent."""
 POINT = [*SERIES, "nodes"]
+"""The columns that identify one point of such a line."""
 PLOT_AXES = ("nodes", "loss_ratio")
 """A plot has an axis or a panel for these settings, so the names of variants omit them."""
 
-OF_RUN = {
+_RUN_COLUMNS = {
     "delivery_ratio": ("delivery_ratio",),
     "atomicity": ("atomicity",),
     "t_last_s": ("t_last_s",),
@@ -41,19 +47,21 @@ OF_RUN = {
     "source_heard_control": ("source_heard_control",),
     "member_heard_control": ("member_heard_control",),
 }
-"""Columns of the table, each with the columns of `select_comparable_streams` that it is the sum of.
-Counts are per multicast: `source` is what the sender sends, `source_heard_control` what it receives
-without data, and `member_heard_control` what each of the others receives without data, on
-average."""
-OF_BATCH = {
+"""Columns of the table, each mapped to the columns of `select_comparable_streams` that are added to
+compute it. `atomicity` is the fraction of multicasts that reached all receivers or none, and
+`t_last_s` is the time until the last delivery. Counts are per multicast: `source` is what the
+sender sends, `source_heard_control` what it receives without data, and `member_heard_control` what
+each of the others receives without data, on average."""
+_BATCH_COLUMNS = {
     "core": ("core_packets_per_message",),
     "core_data": ("core_data_per_message",),
     "core_control": ("core_control_per_message",),
 }
-BOUNDED = ("delivery_ratio", "atomicity", "t_last_s")
+"""The same mapping for the core's packets, which are counted per batch."""
+_COLUMNS_WITH_INTERVAL = ("delivery_ratio", "atomicity", "t_last_s")
 """Columns that have an interval in the table."""
-GROWING = ("t_last_s", *tuple(OF_RUN)[3:], "core")
-"""Columns that have an exponent in the table."""
+_COLUMNS_WITH_EXPONENT = ("t_last_s", *tuple(_RUN_COLUMNS)[3:], "core")
+"""Columns for which the table gives the exponent of their growth with the number of nodes."""
 
 
 def select_comparable_streams(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
@@ -95,11 +103,11 @@ def tabulate_costs(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns a row for each variant, evidence, loss and size: the means over its runs, and their
     growth with the size.
 
-    `*_low` and `*_high` of a fraction and a time are Student's interval over runs. They are missing
-    for a single run, and if all runs have the same value, for example because everything arrived:
-    without variance there is no interval. `median_s` and `p95_s` are of all delays of all runs
-    together. `*_exponent` is the slope in log-log axes, with its interval: missing with fewer than
-    three sizes, or a mean of zero.
+    For the fractions and the time, `*_low` and `*_high` are the ends of Student's t interval. They
+    are missing for a single run, and if all runs have the same value, for example because
+    everything arrived: without variance there is no interval. `median_s` and `p95_s` are of all
+    delays of all runs together. `*_exponent` is the slope in log-log axes, with its interval:
+    missing with fewer than three sizes, or a mean of zero.
     """
     rows = [
         row
@@ -113,7 +121,7 @@ def tabulate_costs(tables: Sequence[RunTables]) -> pd.DataFrame:
     growth = [
         {
             f"{name}_exponent{part}": number
-            for name in GROWING
+            for name in _COLUMNS_WITH_EXPONENT
             for part, number in zip(
                 ("", "_low", "_high"), _estimate_exponent(line, name), strict=True
             )
@@ -128,31 +136,40 @@ def tabulate_message_types(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns the datagrams per multicast for each variant, evidence, loss, size, message type and
     `place` of counting, over all runs together.
 
-    Places: `core` (packets that it forwarded, one for each way out, to the end of the runs),
-    `sender sends` and `sender hears`, where control is counted as in `tabulate_costs`. If a type
-    does not occur in a place, it has no row there.
+    The places are `core`, `sender sends` and `sender hears`. The core counts each outgoing copy of
+    a packet until the runs end. At the sender, control packets are counted as in `tabulate_costs`.
+    If a type does not occur in a place, it has no row there.
     """
     rows = []
-    for one, runs in _pair_tables_with_streams(tables):
+    for result, runs in _pair_tables_with_streams(tables):
         sent, core, batches = (
-            streams.tabulate_multicasts(one),
-            streams.tabulate_core_packets(one),
-            _select_valid_batches(one),
+            streams.tabulate_multicasts(result),
+            streams.tabulate_core_packets(result),
+            _select_valid_batches(result),
         )
-        events = streams.select_source_events(one.events[one.events["time_ns"] >= 0], sent)
-        carries = streams.is_data_event(one, events)
-        events = pd.concat([events[carries], streams.select_while_sending(events[~carries], sent)])
+        events = streams.select_source_events(result.events[result.events["time_ns"] >= 0], sent)
+        is_data = streams.is_data_event(result, events)
+        events = pd.concat([events[is_data], streams.select_while_sending(events[~is_data], sent)])
         sends = events[events["event"] == "send"]
         heard = events[events["event"].isin(["receive", "duplicate"])]
         before_last = streams.select_while_sending(sent, sent, "sent_ns")
-        names, data = one.manifest.get("message_types", {}), one.manifest.get("data_types", ())
+        names, data = (
+            result.manifest.get("message_types", {}),
+            result.manifest.get("data_types", ()),
+        )
         for cell, cell_runs in runs.groupby("cell"):
-            own = batches[batches["cell"] == cell]["batch"]
-            whole, part = (each["run"].isin(cell_runs["run"]).sum() for each in (sent, before_last))
-            seen = {"core": core[core["batch"].isin(own)].groupby("type")["per_multicast"].mean()}
+            cell_batches = batches[batches["cell"] == cell]["batch"]
+            all_sent, sent_before_last = (
+                each["run"].isin(cell_runs["run"]).sum() for each in (sent, before_last)
+            )
+            seen = {
+                "core": core[core["batch"].isin(cell_batches)]
+                .groupby("type")["per_multicast"]
+                .mean()
+            }
             for place, at_sender in (("sender sends", sends), ("sender hears", heard)):
                 counts = _count_by_type(at_sender, cell_runs)
-                seen[place] = counts / np.where(counts.index.isin(data), whole, part)
+                seen[place] = counts / np.where(counts.index.isin(data), all_sent, sent_before_last)
             rows += [
                 {name: cell_runs.iloc[0][name] for name in POINT}
                 | {"place": place, "type": names.get(str(kind), str(kind)), "data": kind in data}
@@ -205,17 +222,23 @@ def _summarize_cells(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str
     batches, pairs = _select_valid_batches(tables), streams.tabulate_first_deliveries(tables)
     conditions = cell_conditions.read_conditions(tables)
     for cell, cell_runs in runs.groupby("cell"):
-        own = batches[batches["cell"] == cell]
-        waited = pairs[pairs["run"].isin(cell_runs["run"])]["delay_s"]
+        cell_batches = batches[batches["cell"] == cell]
+        delays_s = pairs[pairs["run"].isin(cell_runs["run"])]["delay_s"]
         yield {
             **{name: cell_runs.iloc[0][name] for name in POINT},
             "runs": len(cell_runs),
             "multicasts": int(cell_runs.iloc[0]["messages"]),
             "cost_until": cost_period.find_count_end(tables, cell_runs, conditions[int(str(cell))]),
-            "median_s": waited.median(),
-            "p95_s": waited.quantile(0.95),
-            **{name: _estimate_mean_of_sum(cell_runs, parts) for name, parts in OF_RUN.items()},
-            **{name: _estimate_mean_of_sum(own, parts) for name, parts in OF_BATCH.items()},
+            "median_s": delays_s.median(),
+            "p95_s": delays_s.quantile(0.95),
+            **{
+                name: _estimate_mean_of_sum(cell_runs, parts)
+                for name, parts in _RUN_COLUMNS.items()
+            },
+            **{
+                name: _estimate_mean_of_sum(cell_batches, parts)
+                for name, parts in _BATCH_COLUMNS.items()
+            },
         }
 
 
@@ -231,7 +254,7 @@ def _flatten_estimates(row: Mapping[str, Any]) -> dict[str, Any]:
     plain: dict[str, Any] = {}
     for name, value in row.items():
         plain[name] = value.value if isinstance(value, Estimate) else value
-        if name in BOUNDED:
+        if name in _COLUMNS_WITH_INTERVAL:
             ends = value.interval(LEVEL) if value.se > 0 else (np.nan, np.nan)
             low, high = np.clip(ends, 0.0, np.inf if name == "t_last_s" else 1.0)
             plain |= {f"{name}_low": float(low), f"{name}_high": float(high)}
@@ -248,7 +271,7 @@ def _group_by_series(rows: Sequence[Mapping[str, Any]]) -> dict[Any, list[Mappin
 
 def _estimate_exponent(line: Sequence[Mapping[str, Any]], name: str) -> tuple[float, float, float]:
     """Returns the exponent of a column's growth over the sizes of a line, and the ends of its
-    interval. It has an interval if each size has several counts."""
+    interval. There is an interval only if each size has several samples."""
     means = [row[name] for row in line]
     if len({row["nodes"] for row in line}) < 3 or not all(mean.value > 0 for mean in means):
         return (np.nan,) * 3

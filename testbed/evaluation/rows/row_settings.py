@@ -1,8 +1,9 @@
 """Finds the settings in which the rows of a result differ, and names the rows by them.
 
-Each row has the settings of its `Conditions`. A setting that the user varied is in the row's name,
-spelled as the user types it. Settings that come with a protocol or a topology are listed only once,
-by `format_fixed_settings`. Tables, sentences and legends take their names from this module.
+A row summarizes one cell, and has the settings of that cell's `Conditions`. A setting that the user
+varied is in the row's name, spelled as the user types it. Settings that come with a protocol or a
+topology are listed only once, by `format_fixed_settings`. Tables, sentences and legends take their
+names from this module.
 """
 
 import json
@@ -28,16 +29,19 @@ Settings = Mapping[str, Any]
 IN_COLUMNS = ("protocol", "nodes", "loss_ratio")
 """Every table has a column for these settings, so the names of rows omit them."""
 STOPS = "infect_and_die"
-"""This retention is always stated. Otherwise hosts that stop early would look like a faulty
-protocol."""
+"""This value of `retention` (the rule for when a host stops sending) is always stated. Otherwise
+hosts that stop early would look like a faulty protocol."""
 _CHOSEN_FOR_PROGRAMS = ("round_s", "horizon_rounds", "concurrent")
-"""The testbed gives a program its own values of these. The notes on times and on stopped runs state
-them where they matter."""
+"""The testbed chooses the values of these settings for an external program. The notes on times and
+on stopped runs state them where they matter."""
 COMMON_OPTIONS = ("fan_out", "replacement", "retention")
 _GRAPHS = ("network", "overlay")
-"""Their values are digests, which change with the size, the loss and the topology's parameters."""
+"""The values of these settings are hashes of graphs, which change with the size, the loss and the
+topology's parameters."""
 OF_RUN = {each.name for each in fields(RunSettings)}
+"""The names of the settings in an experiment's table `[run]`."""
 SELF_EXPLAINING = ("topology", "timing", "faults")
+"""The settings whose values are shown without the setting's name."""
 _NUMERIC_FIELD = re.compile(r"(\w+)=(\d+(?:\.\d+)?)(?=[ ,;]|$)")
 
 
@@ -45,7 +49,7 @@ def find_varied(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str
     """Returns, for each row, its protocol, size and loss, and the other settings that were varied.
     Rows of a sweep also have the `swept` keys."""
     settings = _find_readable_differences(rows, swept)
-    fixed = _find_fixed(rows, settings, swept)
+    fixed = _find_implied_settings(rows, settings, swept)
     return [{name: own[name] for name in own if name not in fixed} for own in settings]
 
 
@@ -57,7 +61,7 @@ def describe_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> d
     varied, the entry "round limit" says when its value `rounds` stops a host.
     """
     settings = _find_readable_differences(rows, swept)
-    owner_of = _find_fixed(rows, settings, swept)
+    owner_of = _find_implied_settings(rows, settings, swept)
     if "retention" not in list_differing(settings):
         for row, own in zip(rows, settings, strict=True):
             if _collect_settings(row).get("retention") == STOPS:
@@ -85,7 +89,8 @@ def get_retention(options: Settings) -> str:
 
 
 def _describe_round_limit(rows: Sequence[Row]) -> dict[str, str]:
-    """Returns words for the limit that the option `c` sets under the retention `rounds`."""
+    """Returns words for the limit on the number of rounds for which a host gossips. The option `c`
+    sets that limit if `retention` is "rounds"."""
     limits = sorted(
         round_limit(own["c"], own["nodes"])
         for own in map(_collect_settings, rows)
@@ -102,8 +107,8 @@ def _describe_round_limit(rows: Sequence[Row]) -> dict[str, str]:
 
 
 def format_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> str:
-    """Returns the `settings:` line below an answer, with the settings that come with a protocol or
-    topology; "" if there are none."""
+    """Returns the `settings:` line below the results table, with the settings that come with a
+    protocol or topology; "" if there are none."""
     stated = describe_fixed_settings(rows, swept).values()
     return f"settings: {'; '.join(stated)}" if stated else ""
 
@@ -113,7 +118,7 @@ def _find_readable_differences(rows: Sequence[Row], swept: Sequence[str]) -> lis
     return long_values.replace_digests(find_all_differences(rows, swept), parameters)
 
 
-def _find_fixed(
+def _find_implied_settings(
     rows: Sequence[Row], settings: Sequence[Settings], swept: Sequence[str]
 ) -> dict[str, str]:
     """Returns the settings that only follow from the protocol or the topology, each mapped to
@@ -154,6 +159,8 @@ def find_all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list
     words_in_names = {word for name in shown for word in re.split(r"[. ]", name)}
     for key in swept:
         *owners, name = key.split(".")
+        # The key may be a field of an impairment, such as `level1.delay_ms`. `UNIMPAIRED` has the
+        # names of the other parameters that take an impairment.
         is_field = any(
             each in UNIMPAIRED or parse_level_number(each) is not None for each in owners[-1:]
         )
@@ -193,13 +200,15 @@ def list_paired_with_size(settings: Sequence[Settings]) -> list[str]:
     return [
         name
         for name in list_varied_within_protocol(settings)
+        # "evidence" says whether the runs were emulated or simulated.
         if name not in (*IN_COLUMNS, "evidence") and not varies_within(settings, name, sizes)
     ]
 
 
 def name_rows(settings: Sequence[Settings], but: Collection[str] = ()) -> list[str]:
     """Returns the protocol of each row, with the settings in which it differs from the others:
-    `push (fan_out = 2, sync)`. Size and loss are left out, and so are the settings `but`."""
+    `push (fan_out = 2, sync)`. Size and loss are left out, and so are the settings listed in
+    `but`."""
     shown = {*list_differing(settings)} - {*IN_COLUMNS, *but}
     return [
         format_label(
@@ -216,8 +225,9 @@ def name_arms(arms: Sequence[Arm]) -> list[str]:
 
 
 def name_variants(arms: Sequence[Arm]) -> list[str]:
-    """Returns, for each arm, a text with the settings that were varied, and with its loss if arms
-    differ in it. Arms are compared at the sizes that all have."""
+    """Returns a text for each arm (the runs of one protocol across all sizes). It lists the
+    settings that were varied, and the loss if the arms differ in it. Arms are compared at the sizes
+    that all of them have."""
     shared_sizes = {cell.nodes for cell in arms[0].cells} if arms else set()
     shared_sizes.intersection_update(*({cell.nodes for cell in arm.cells} for arm in arms))
     rows = []
@@ -275,12 +285,12 @@ def format_setting(name: str, value: Any, *, bare: bool = False) -> str:
         return f"loss {100 * value:.4g}%"
     if name == "faults" and not value:
         return "no faults"
-    stand_in = long_values.find_stand_in(value)
-    text = stand_in or format_value(value)
+    abbreviation = long_values.find_stand_in(value)
+    text = abbreviation or format_value(value)
     if bare or name in SELF_EXPLAINING:
         return text
     has_fields = "=" in str(value)
-    return f"{name} {text}" if stand_in or has_fields else f"{name} = {text}"
+    return f"{name} {text}" if abbreviation or has_fields else f"{name} = {text}"
 
 
 def format_value(value: Any) -> str:
@@ -349,7 +359,8 @@ def describe_path_loss(rows: Sequence[Row]) -> str:
 
 
 def _has_lossy_links(row: Row) -> bool:
-    """Returns whether links lose or corrupt packets, and no `weather` fault may end that."""
+    """Returns whether links lose or corrupt packets, and there is no `weather` fault (a schedule of
+    link changes) that could end the loss."""
     is_lossy = any(row.get("path_loss", ())) or "corruption" in row.get("other_losses", ())
     return is_lossy and "weather" not in row.get("fault_kinds", ())
 
@@ -404,8 +415,8 @@ def _split_impairments(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) 
 
 def _choose_fault_settings(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) -> None:
     """Keeps either the fields of the faults (`kill at_s = 3`) or their whole description among the
-    settings. The fields stay if all rows have the same ones, unless a script made the faults. A
-    weather's profile always stays."""
+    settings. The fields stay if all rows have the same ones, unless a script made the faults. The
+    `profile` (schedule of link changes) of a `weather` fault is always kept."""
     field_names = {tuple(row.get("fault_settings", ())) for row in rows}
     if len(field_names) > 1 or any("faults_in_words" in row for row in rows):
         for row, own in zip(rows, settings, strict=True):

@@ -1,5 +1,10 @@
-"""Divides the cells of a result by what they measure. Only live gossip saves several kinds of run
-together, and their figures must not be compared. The kind also decides what a load means."""
+"""Groups the rows (cell summaries) of a result by their kind of run.
+
+There are three kinds: a rumor spreads, all hosts gossip continuously (a saturated run), or a
+failure detector runs without a rumor. Only scripts and the prompt ("live gossip") save several
+kinds together, and their figures must not be compared. The kind also determines the period over
+which a load was measured.
+"""
 
 from collections.abc import Sequence
 
@@ -9,7 +14,7 @@ from testbed.evaluation.rows.cell_row import Row
 
 SPREADING, SATURATED, IDLE = cost_period.SPREADING, cost_period.SATURATED, "without a rumor"
 CSV_VALUES = {SPREADING: "a rumor spreads", SATURATED: "all hosts gossip", IDLE: "without a rumor"}
-"""For the column `while` of table.csv, which programs read."""
+"""The value of the column `while` in table.csv for each kind. Users' programs read these values."""
 
 
 def classify_row(row: Row) -> str:
@@ -35,6 +40,7 @@ def describe_load_period(metric: str, rows: Sequence[Row]) -> str:
 
 
 def _name_load_period(metric: str, row: Row) -> str:
+    # `cost_until` says when the packet count ended, and is empty if the costs are totals.
     if cell_row.is_stream(row) or cell_row.is_detector(row) or "cost_until" not in row:
         return ""
     if metric == load_metric.CROSSINGS:
@@ -45,7 +51,7 @@ def _name_load_period(metric: str, row: Row) -> str:
     ends_at_last = row.get("ends_at_last_delivery", row["cost_until"] == cost_period.LAST_DELIVERY)
     if ends_at_last and not row.get("runs_cut_short"):
         return SPREADING
-    # A program's rate leaves out what it sent after its runs, although its costs are totals.
+    # An external program's rate omits the packets sent after a run, which its totals include.
     return until or (
         cost_period.UNTIL_END if cell_row.is_program(row) else cost_period.UNTIL_STOPPED
     )
@@ -64,8 +70,9 @@ def split_by_kind(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
 
 
 def split_for_table(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
-    """Groups the rows by their kind of run. If a script has spread a rumor before each of more than
-    two saturated cells, those runs were only preparation, and are dropped."""
+    """Groups the rows by their kind of run. If there are more than two saturated cells and equally
+    many runs that spread a rumor, a script has spread those rumors only to prepare its load
+    measurements. Their rows are dropped."""
     kinds = split_by_kind(rows)
     rumors = sum(row["runs"] for row in kinds.get(SPREADING, ()))
     if 2 < rumors == len(kinds.get(SATURATED, ())):

@@ -1,4 +1,4 @@
-"""Tabulates the metrics of single runs, whose means are in a cell's row."""
+"""Tabulates the metrics of each run. A cell's summary row has the means of these values."""
 
 import pandas as pd
 
@@ -14,9 +14,11 @@ _TOTALS = ("core_packets", "core_bytes")
 @cached_frame
 def tabulate_runs_with_loads(tables: RunTables) -> pd.DataFrame:
     """Returns the runs as users see them: `metrics.per_run` with the core's packets and bytes, and
-    the metrics of batches. These are missing for a run that was counted together with others. A
-    void run has no values."""
+    the metrics that are measured per batch (a group of runs whose packets are counted together).
+    These loads are missing for a run that was counted together with others. A void run has no
+    values."""
     runs, totals = metrics.per_run(tables), [*_TOTALS]
+    # A metric's `OF` says whether it has a value per run or per batch.
     names = [name for name in metrics.names() if metrics.load(name).OF == "batch"]
     rows = metrics.per_batch(tables).reindex(columns=["first_run", *totals, *names])
     by_run = rows[single_runs.is_counted_alone(tables)].astype(float).groupby("first_run")
@@ -32,8 +34,12 @@ def tabulate_runs_with_loads(tables: RunTables) -> pd.DataFrame:
 
 
 def merge_parts(tables: RunTables, runs: pd.DataFrame) -> pd.DataFrame:
-    """Returns the runs with one row for each rumor whose load a script has stored in several parts,
-    which have the same seed. The row covers the valid parts, and is void if there are none."""
+    """Returns the runs with one row for each of a script's load measurements.
+
+    A script may measure the load of one rumor in several time intervals (parts). Each is stored as
+    a run of the kind "saturated", with the same seed. The merged row covers the valid parts, and is
+    void if there are none.
+    """
     if "script" not in tables.manifest:
         return runs
     merged = runs.copy()
@@ -56,5 +62,6 @@ def _merge_values(name: str, parts: pd.DataFrame) -> float:
         return float(values.sum(skipna=False))
     if traits(name).kind == "peak" or values.nunique() == 1:  # a mean would have rounding errors
         return float(values.max())
+    # Weight each part by the number of rounds that it measured.
     rounds = parts["window_rounds"]
     return float((values * rounds / rounds.sum()).sum(skipna=False))

@@ -1,8 +1,9 @@
 """Names the variants of a protocol that one or several experiments compare, for a plot's legend.
 
 A variant is a protocol with one set of `Conditions`. Conditions for which a plot has an axis do not
-make a variant. The name of a variant says how it differs from the others of its protocol:
-`adaptive` and `fixed` for SRM, `kill at_s = 0.5` for a tree.
+make a variant. The name of a variant says how it differs from the others of its protocol: for
+example `adaptive` and `fixed` for the timers of the protocol `srm`, or `kill at_s = 0.5` for the
+time of a fault.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -19,9 +20,12 @@ from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 
 VARIANT = ["protocol", "variant"]
+"""The columns that identify a variant."""
 _NEVER_NAMED = ("evidence", "protocol", "faults")
-"""A plot shows the first two in its own way, and the fields of a fault name its kind."""
+"""Settings that no variant name includes. A plot shows `evidence` ("emulated" or "simulated") and
+the protocol separately. Faults are named by their fields instead, as in `kill at_s = 0.5`."""
 _GRAPHS = ("network", "overlay")
+"""The settings whose values identify a whole graph."""
 _MAY_FOLLOW_SIZE = ("network", *(each.name for each in fields(RunSettings)))
 """Settings that may have a different value at each size of one experiment."""
 
@@ -43,9 +47,8 @@ class _DirectoryCell:
                 (c.topology, c.nodes, c.loss_ratio, str(c.parameters)): c.settings["network"]
                 for c in self.siblings
             }
-        if (
-            setting == "round_s"
-        ):  # as it was given, so that emulation and simulation agree on "auto"
+        if setting == "round_s":
+            # Use the user's value, so that "auto" is equal in emulation and simulation.
             return {cell.nodes: cell.run.round_s or "auto" for cell in self.siblings}
         return {cell.nodes: cell.settings[setting] for cell in self.siblings}
 
@@ -87,9 +90,9 @@ def add_variant_column(
 
 
 def _name_cells(cells: Sequence[_DirectoryCell], beside: Collection[str]) -> list[str]:
-    """Returns the variant name of each cell. How long runs were watched, and whether a fault spares
-    the source, mostly follow from other settings, so they are named only if two names would
-    otherwise be equal."""
+    """Returns the variant name of each cell. The settings for the length of a run (`WINDOW`), and
+    whether a fault spares the source, mostly follow from other settings. So they are named only if
+    two names would otherwise be equal."""
     differing = _find_differences(cells, beside)
     major = {
         setting: values
@@ -134,10 +137,10 @@ def _find_differences(
 
 
 def _list_plain_parameters(conditions: Sequence[Conditions]) -> set[str]:
-    """Returns the topology parameters whose mere absence in some cells is not named as a
-    variant."""
+    """Returns the topology parameters that make a variant only if their values differ, and not
+    merely because some cells lack them."""
     parameters = {name for each in conditions for name in each.parameters}
-    if len({each.topology for each in conditions}) == 1:  # then these alone may tell cells apart
+    if len({each.topology for each in conditions}) == 1:  # `branches` may be the only difference
         parameters -= {"branches"}
     parameters -= {*optional_parameters.find_levels([each.parameters for each in conditions])}
     return parameters
@@ -147,7 +150,8 @@ def _merge_live_fault_fields(
     differing: dict[str, list[Any]], conditions: Sequence[Conditions]
 ) -> dict[str, list[Any]]:
     """Returns the settings with one text `faults` in place of the differing fields of faults, if
-    scripts made all cells. A weather's profile stays."""
+    scripts made all cells. The `profile` (schedule of link changes) of a `weather` fault is
+    kept."""
     fault_fields = {name for each in conditions for name in each.fault_settings} & differing.keys()
     if fault_fields and all(each.is_live for each in conditions):
         named_fields = {name for name in fault_fields if not name.endswith(" profile")}

@@ -12,7 +12,8 @@ from testbed.records.tables import RunTables
 
 
 def read_groups(paths: Sequence[Path]) -> tuple[Group, Group]:
-    """Returns the runs of two results, under the user's names if these tell them apart."""
+    """Returns the runs of two results, each as a named `Group`. The names are those that the user
+    gave to the results. If these are missing or equal, the folder names are added."""
     names = [*map(read_name, paths)]
     if not all(names) or names[0] == names[1]:
         names = [f"{read_name(p)} {p.parent.name}/{p.name}".lstrip() for p in paths]
@@ -21,7 +22,9 @@ def read_groups(paths: Sequence[Path]) -> tuple[Group, Group]:
 
 
 def read_result(path: Path) -> RunTables:
-    """Reads a result for `compare`. Raises `RunError`, which for a validation names its runs."""
+    """Reads a result for `compare`. Raises `RunError` if it is unreadable, or if it comes from
+    `testbed validate`. In that case, the message lists the experiments that can be compared
+    instead."""
     try:
         return analysis_cache.load_tables(path)
     except RunError:

@@ -1,4 +1,8 @@
-"""Loads the tables of a stored result, sweep or validation."""
+"""Loads the tables of a stored result, sweep or validation.
+
+A sweep has one run directory (a trial) for each combination of its swept values. A validation is
+the result of `testbed validate`, and refers to the run directories of its experiments.
+"""
 
 from pathlib import Path
 

@@ -16,8 +16,8 @@ _LATER_NOTE = "These claims were stated after the runs; confirm them with a new 
 
 
 def leave_open_if_unfinished(folder: Path, trials: Sequence[RunTables]) -> list[RunTables]:
-    """Returns the tables of the run or sweep in `folder`. If it is unfinished, no claim is decided
-    on them, because a missing cell might refute it."""
+    """Returns `trials`, the tables of each run directory of the run or sweep in `folder`. If it is
+    unfinished, no claim is decided on them, because a missing cell might refute it."""
     is_sweep = (folder / run_directory.SWEEP).is_file()
     planned = (
         len(run_directory.read_manifest(folder, run_directory.SWEEP)["trials"]) if is_sweep else 1
@@ -28,6 +28,8 @@ def leave_open_if_unfinished(folder: Path, trials: Sequence[RunTables]) -> list[
 
 
 def _leave_claims_open(tables: RunTables) -> RunTables:
+    """Returns the tables with an "obstacle" for each cell and claimed metric. An obstacle is a
+    reason why no verdict is possible, so the claim stays open (inconclusive)."""
     by_metric = {bound.metric: _UNFINISHED for bound in read_bounds(tables.manifest)}
     obstacles = dict.fromkeys(read_conditions(tables), by_metric)
     return replace(tables, manifest={**tables.manifest, "obstacles": obstacles})

@@ -1,4 +1,4 @@
-"""Reads the finished trials of a sweep, for its plots, its page and its table."""
+"""Reads the finished trials of a sweep, for its plots, its HTML report and its table."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -12,6 +12,8 @@ from testbed.records.tables import RunTables
 
 
 class Trial(NamedTuple):
+    """The runs for one `point` of a sweep, which is one value for each swept setting."""
+
     point: dict[str, Any]
     run_dir: Path
     tables: RunTables
@@ -31,9 +33,9 @@ def describe_unfinished(finished: int, planned: int) -> str:
 def load(
     folder: Path, metrics: Sequence[str] = (), loaded: Sequence[RunTables] = ()
 ) -> list[Trial]:
-    """Loads a sweep's finished trials, in the order of the grid. `metrics` replace the stored
-    choice. Each trial's manifest gets the sweep's name and settings, if it has them. `loaded` are
-    used in place of the stored tables."""
+    """Loads a sweep's finished trials, in the order of the grid. `metrics`, if given, replace the
+    stored choice of metrics to show. Each trial's manifest gets the sweep's name and settings, if
+    it has them. If the caller has already read the trials' tables, it passes them as `loaded`."""
     plan = run_directory.read_manifest(folder, run_directory.SWEEP)
     # The plan has the latest choice of metrics. Finished trials may have stored an earlier one.
     metrics, name = metrics or plan["metrics"], result_names.read_name(folder)
@@ -47,6 +49,6 @@ def load(
     for (point, path), stored in zip(finished, loaded, strict=True):
         tables = chosen_metrics.with_chosen_metrics(stored, metrics)
         if any(shared.values()):
-            tables = restate(tables, **shared)
+            tables = restate(tables, **shared)  # replaces these entries of the manifest
         trials.append(Trial(point, path, tables))
     return trials

@@ -1,8 +1,8 @@
-"""Reopens stored verdicts on built-in claims if this version finds their load measurement
-unreliable.
+"""Makes stored verdicts on built-in claims open (inconclusive) if this version of the testbed finds
+their load measurement unreliable.
 
-Tables and remarks are computed from the runs, but these verdicts are stored. Without this step, a
-page could call a load unreliable, and still say that a claim on it holds.
+A report computes its tables and notes from the runs, but reads these verdicts from a file. Without
+this step, it could call a load unreliable, and still say that a claim about that load holds.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -29,6 +29,7 @@ def reopen_unreliable(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
         return stored
     stored = correct_run_counts(run_dir, manifest, stored)
     tables = [*_load_saturated_experiments(run_dir)]
+    # A "doubted" load is a measurement that may be biased or incomplete.
     if not any(map(load_samples.has_doubted_load, tables)):
         return stored
     results = _evaluate_again({row.claim for row in stored}, tables, manifest)
@@ -37,7 +38,8 @@ def reopen_unreliable(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
 
 
 def _load_saturated_experiments(run_dir: Path) -> Iterator[RunTables]:
-    """Yields the tables of each tested experiment that has a saturated cell."""
+    """Yields the tables of each tested experiment that has saturated runs, which measure the load
+    while all hosts gossip."""
     for path in result_tables.list_run_directories(run_dir):
         try:
             if "saturated" in {*run_directory.read_table(path, "runs")["kind"]}:
@@ -51,6 +53,7 @@ def _evaluate_again(
 ) -> list[Verdict]:
     names = [name for name in claims.names() if claims.load(name).CLAIM.id in claim_ids]
     if "experiment" not in manifest:  # a validation
+        # `stand_in` names the user's protocols that were tested in place of built-in ones.
         stand_in = manifest.get("stand_in")
         return claims.decide_claims([f for n in names for f in claims.on_runs(n, tables, stand_in)])
     findings = [each for name in names for each in claims.on_experiment(name, tables[0])]
@@ -59,7 +62,7 @@ def _evaluate_again(
 
 def _should_replace(new: Verdict, old: Verdict) -> bool:
     """Returns whether a new verdict replaces a stored one. Both must test the same runs. A refuted
-    claim stays refuted unless the runs can now neither support nor refute it."""
+    claim stays refuted unless the runs can now neither support nor refute it (`blocked`)."""
     is_final = old.verdict == REFUTED and not new.blocked
     return _has_same_runs(new, old) and not is_final
 
@@ -68,6 +71,7 @@ def _has_same_runs(new: Verdict, old: Verdict) -> bool:
     """Returns whether two verdicts are about the same part of a claim on the same runs. Only the
     conditions that both name are compared, and not the sizes, because a validation may have tested
     further sizes."""
+    # `evidence` says whether the runs were emulated or simulated.
     if (new.claim, new.part, new.evidence) != (old.claim, old.part, old.evidence):
         return False
     ours, theirs = new.row()["conditions"], old.row()["conditions"]

@@ -1,7 +1,8 @@
 """Corrects the run counts in verdicts that version 0.6.0 and earlier stored.
 
-Those versions counted every round of a load measurement, and every multicast or loss of a stream,
-as a run. Only the counts are corrected; the verdicts and the stored files stay as they are.
+Those versions counted every round of a load measurement, and every multicast or lost packet of a
+stream (a series of multicasts), as a run. Only the counts are corrected; the verdicts and the
+stored files stay as they are.
 """
 
 import json
@@ -28,23 +29,30 @@ def correct_run_counts(
 ) -> list[Verdict]:
     """Returns the `stored` verdicts. A claim that reports more runs than its experiments contain is
     evaluated again for its counts, unless those experiments were deleted."""
+    # A verdict `from_model` comes from a mathematical model, and has no stored runs.
     tested = {row.claim for row in stored if row.runs and not row.from_model}
     paths = result_tables.list_run_directories(run_dir)
     for name in claims.names() if tested else ():
         claim = claims.load(name).CLAIM
-        own = [path for path in paths if path == run_dir or path.parent.name in claim.experiments]
+        claim_paths = [
+            path for path in paths if path == run_dir or path.parent.name in claim.experiments
+        ]
         # Claims with a baseline count the runs of several cells, and always did so correctly.
-        if claim.id not in tested or claim.baseline or not own:
+        if claim.id not in tested or claim.baseline or not claim_paths:
             continue
         with suppress(RunError):
-            runs = {path: run_directory.read_table(path, "runs") for path in own}
-            # Only these kinds of runs have several rows each.
-            long = [path for path in own if (runs[path]["kind"] != "dissemination").any()]
+            runs = {path: run_directory.read_table(path, "runs") for path in claim_paths}
+            # A "dissemination" run is a single multicast, so it was always counted once.
+            affected = [
+                path for path in claim_paths if (runs[path]["kind"] != "dissemination").any()
+            ]
             rows = [row for row in stored if row.claim == claim.id and not row.from_model]
-            if long and any(
+            if affected and any(
                 row.runs > sum(_count_matching(row, each) for each in runs.values()) for row in rows
             ):
-                findings = [*_evaluate_each_look(name, [*map(run_directory.load, long)], manifest)]
+                findings = [
+                    *_evaluate_each_stage(name, [*map(run_directory.load, affected)], manifest)
+                ]
                 stored = [_copy_counts(row, findings) for row in stored]
     return stored
 
@@ -60,18 +68,21 @@ def _count_matching(row: Verdict, runs: pd.DataFrame) -> int:
     return int(matches.sum())
 
 
-def _evaluate_each_look(
+def _evaluate_each_stage(
     name: str, tables: Sequence[RunTables], manifest: Mapping[str, Any]
 ) -> Iterator[Finding]:
-    """Yields a claim's measurements at each look (interim analysis). A validation may have decided
-    the claim before it repeated an experiment for other claims."""
+    """Yields a claim's measurements at each stage (interim analysis) of a validation, which is a
+    run of `testbed validate`. A validation may have decided the claim before it repeated an
+    experiment for other claims."""
     if "experiment" in manifest:
         yield from claims.on_experiment(name, tables[0])
         return
+    # `evidence` says whether the runs were emulated or simulated.
     keys = [(each.manifest["experiment"]["name"], each.evidence) for each in tables]
-    looks = [keys[:place].count(key) for place, key in enumerate(keys)]
-    for last in range(max(looks) + 1):
-        so_far = [each for each, look in zip(tables, looks, strict=True) if look <= last]
+    stages = [keys[:place].count(key) for place, key in enumerate(keys)]
+    for last in range(max(stages) + 1):
+        so_far = [each for each, stage in zip(tables, stages, strict=True) if stage <= last]
+        # "stand_in" names the user's protocols that were tested in place of built-in ones.
         yield from claims.on_runs(name, so_far, manifest.get("stand_in"))
 
 

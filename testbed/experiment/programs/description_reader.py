@@ -1,5 +1,10 @@
 """Reads the TOML file that describes an external program into a `Program`, and rejects invalid
-keys, values, placeholders and patterns."""
+keys, values, placeholders and patterns.
+
+`description.Program` explains the keys. With `speaks = "maelstrom"`, the program exchanges messages
+in the format of the Maelstrom test tool. Its option `NEIGHBOURS` then selects one of Maelstrom's
+topologies (`SHAPES`), and `wires` selects UDP or TCP.
+"""
 
 import os
 import re
@@ -53,12 +58,15 @@ _REQUIRED_GROUPS = {
 }
 """The keys of `[patterns]`, with the named group that each regular expression must contain."""
 _MAX_NAME_BYTES = 20
-"""The same limit applies to the names of the notes that protocols record."""
+"""The maximum length of a name in `[events]`. Protocols have the same limit for the names of the
+events that they record in a trace."""
 _OPTION_NAME = re.compile(r"[a-z][a-z0-9_]*")
 _LOCAL_URL = re.compile(r"http://(\{address\}|127\.0\.0\.1)(:(\d+|\{port\}))?(/\S*)?")
-"""A URL that `ask` may poll. It must refer to the program's own host."""
+"""A URL that the key `ask` may name, for the testbed to poll. It must refer to the program's own
+host."""
 _HOSTNAME = re.compile(r"(?=.{1,64}\Z)(?=.*[A-Za-z])\w[\w-]*(\.[\w-]+)*", re.ASCII)
 _NOT_WITH_SPEAKS = ("terminal", "interactive", "first_input", "base_port")
+"""The keys that cannot be combined with the key `speaks`."""
 _MAX_PATTERN_LENGTH = 1000
 """A longer regular expression is probably a mistake, and would be slow on every line of output."""
 _STOP_SIGNALS = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGKILL")
@@ -100,7 +108,7 @@ KEYS: Mapping[str, tuple[str, str]] = {
     "patterns": ("texts", "[patterns] delivered = 'got (?P<id>\\S+)'"),
 }
 """The type of each key, and an example for error messages. "words" is a list of strings."""
-_DOMAINS = (
+_ALLOWED_VALUES = (
     OptionInfo("speaks", str, "", choices=(MAELSTROM,)),
     OptionInfo("wires", str, choices=WIRES),
     OptionInfo("base_port", int, low=1, high=MAX_PORT),
@@ -160,12 +168,12 @@ def read(path: Path, source: str = "") -> Program:
     if values.get("speaks"):
         values["options"] = {NEIGHBOURS: SHAPES[0], **values.get("options", {})}
         shape = values["options"][NEIGHBOURS]
-        _check_domain(source, OptionInfo(NEIGHBOURS, str, choices=SHAPES), shape)
+        _check_allowed_value(source, OptionInfo(NEIGHBOURS, str, choices=SHAPES), shape)
     program = Program(path=path.resolve(), **values)
     _check_placeholders(source, program)
-    for info in _DOMAINS:
+    for info in _ALLOWED_VALUES:
         if (value := getattr(program, info.name)) not in (None, info.default):
-            _check_domain(source, info, value)
+            _check_allowed_value(source, info, value)
     _check_patterns(source, program)
     excluded = [key for key in _NOT_WITH_SPEAKS if tables.get(key)]
     if program.speaks and (excluded or "sent" in program.patterns):
@@ -179,7 +187,8 @@ def read(path: Path, source: str = "") -> Program:
 
 
 def _check_keys(source: str, tables: Mapping[str, Any]) -> None:
-    """Raises `UsageError` for an unknown, mistyped or missing key, or two ways to multicast."""
+    """Raises `UsageError` for an unknown, mistyped or missing key, or if several keys define how to
+    start a multicast."""
     for key, value in tables.items():
         if key not in KEYS:
             raise UsageError(f"{source}: unknown key {key}; {suggest_names(key, KEYS)}")
@@ -211,6 +220,7 @@ def _check_events_and_counts(source: str, program: Program) -> None:
             )
         _check_pattern(source, f"[events] {key}", pattern, "")
     for key, pattern in program.counts.items():
+        # The group "count" captures a total, and "more" captures an increment.
         group = "more" if "(?P<more>" in pattern else "count"
         _check_pattern(source, f"[counts] {key}", pattern, group)
 
@@ -254,7 +264,7 @@ def _check_value_type(source: str, key: str, value: Any) -> None:
         raise UsageError(f"{source}: {key} = {value!r}: write {example}")
 
 
-def _check_domain(source: str, info: OptionInfo, value: Any) -> None:
+def _check_allowed_value(source: str, info: OptionInfo, value: Any) -> None:
     if not info.accepts(value):
         raise UsageError(f"{source}: {info.refusal(value)}")
 
@@ -326,8 +336,9 @@ def _check_pattern(source: str, key: str, pattern: str, group: str) -> None:
 
 
 def _check_hosts(source: str, program: Program) -> None:
-    """Raises `UsageError` for a wrong entry in `roles` or `once_up`, or if `ask` is a URL that is
-    not on the program's own host."""
+    """Raises `UsageError` for a wrong entry in `roles` (extra arguments for some hosts) or
+    `once_up` (commands to run on some hosts after the start), or if `ask` is a URL that is not on
+    the program's own host."""
     for name, table in (("roles", program.roles), ("once_up", program.once_up)):
         for key, words in table.items():
             if not HOST_RANGE.fullmatch(key):

@@ -58,6 +58,7 @@ def open_on(graph: Graph, commands: Sequence[str] = ()) -> int:
     An error is one line on stderr. The status is 1 if the lab (a private set of namespaces) cannot
     be created or the kernel lacks a feature, and 2 if the network is too large.
     """
+    # Warn about each link impairment that another setting has overridden.
     for override in graph.overrides:
         print(f"{graph.name}: {override}", file=sys.stderr)
     try:
@@ -83,6 +84,7 @@ def _report_error(graph: Graph, error: TestbedError) -> int:
 def _run_cli(graph: Graph, commands: Sequence[str]) -> int:
     with Network(graph) as net:
         if not commands:
+            # Mininet skips its history file if it believes that readline is already initialized.
             Commands.readlineInited |= not _may_write_history()
             about = f"{graph.nodes} hosts, {len(graph.routers)} routers"
             # Flush, so that this line appears before the output of the commands.

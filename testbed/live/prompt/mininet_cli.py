@@ -50,7 +50,7 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
             super().initReadline()
 
     def run(self) -> None:
-        add_instruments(self.mn)
+        add_instruments(self.mn)  # adds the methods for gossip, loss and counters
         self._print(GREETING)
         super().run()
 
@@ -58,6 +58,7 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
         """Runs one command. Returns whether it was the last one."""
         try:
             add_instruments(self.mn)  # `run` is not called for commands from a file
+            # If a node has the name of a gossip command (`NAMES`), the line is for that node.
             if (word := self.parseline(line)[0]) in NAMES and word in self.mn:  # a node's name
                 return bool(self.default(line))
             with warnings.catch_warnings(action="always", category=Notice):

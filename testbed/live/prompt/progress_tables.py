@@ -21,8 +21,8 @@ _FEW_ROUTERS = 8
 _IDLE_ROUNDS = 5
 """After this many rounds without a newly reached host or a change, rows are omitted."""
 _DETECTOR_ROUNDS = 60
-"""`watch` gives up after this many rounds without a new report. Cassandra takes 30 to 45 rounds to
-declare a host dead."""
+"""The command `watch` gives up after this many rounds without a new report. Cassandra takes 30 to
+45 rounds to declare a host dead."""
 
 
 class _SpreadTable:
@@ -53,6 +53,7 @@ class _SpreadTable:
     def format_round(self, label: str, since: float, until: float, packets: int) -> str:
         """Returns the row for the rounds from `since` to `until`."""
         spread, run, subnets = self._spread, self._run, self._subnets
+        # A step is 1 if a node got the rumor or restarted with it, and -1 if it was killed.
         steps = self._rumor.list_reach_steps()
         has_rumor = {node: step > 0 for at, node, step in steps if run.round_of(at) <= until}
         # A kill after the last arrival may have completed the rumor.
@@ -121,6 +122,7 @@ def format_level_rows(graph: Graph, rates: pd.Series[float]) -> list[str]:
         if len(level_rates):  # Open vSwitch has no counters
             mean, largest = level_rates.mean(), level_rates.max()
             rows.append(f"{number:>5}  {len(level_rates):>7}  {mean:>7.1f}  {largest:>7.1f}")
+    # In a "routed" LAN, packets between the hosts of a subnet pass through its router.
     if graph.lan == "routed" and any(subnet.router in rates for subnet in graph.subnets):
         rows.append("the edge routers also forward the traffic within their subnets")
     return rows
@@ -128,13 +130,16 @@ def format_level_rows(graph: Graph, rates: pd.Series[float]) -> list[str]:
 
 def format_detector_rows(controller: RunController) -> Iterator[str]:
     """Yields a line for each round in which the hosts that a failure detector considers dead have
-    changed. It ends when all live hosts are right, or after `_DETECTOR_ROUNDS` without a change."""
+    changed. It ends when all live hosts know exactly which hosts are unreachable, or after
+    `_DETECTOR_ROUNDS` without a change."""
+    # `order` has the settings with which the agents were started.
     monitor, round_s = controller.monitor, controller.order.round_s
     run, printed_rounds = monitor.running[-1], 0
     latest: set[tuple[int, int]] = set()
     last_change_s = time.monotonic()
     while time.monotonic() - last_change_s < _DETECTOR_ROUNDS * round_s:
         monitor.check()
+        # A conviction is a pair of a reporting node and a node that it considers dead.
         new_rounds = islice(monitor.replay_convictions(run), printed_rounds, None)
         for since_ns, until_ns, convictions in new_rounds:
             prefix = f"round {run.round_of(until_ns):.0f}"
@@ -151,7 +156,7 @@ def format_detector_rows(controller: RunController) -> Iterator[str]:
             (node, other)
             for node in monitor.alive
             for other in range(state.nodes)
-            if other not in monitor.alive or state.parted(node, other)
+            if other not in monitor.alive or state.parted(node, other)  # no path between them
         }
         if latest == unreachable:
             yield "all hosts know " + ("who is dead or cut off" if latest else "that all are alive")

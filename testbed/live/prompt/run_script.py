@@ -82,11 +82,13 @@ def run(
         machine_interfaces.install(lambda interface: warn(f"ignored: {interface}"))
         at_end.callback(sudo.report_notes, warn)
         at_end.callback(_check_remaining_links)
+        # Make an interface lose its carrier while the other end of its link is down.
         Cable.pass_carrier()
         with at_end, script_files.prefer_local_modules(path):
             names = script_files.execute(path, ModuleType("__main__"), arguments)
             if not networks:
                 script_files.wait_for_workers()
+            # This marker file exists if the script or one of its worker processes built a network.
             if not scripts.MADE_NETWORK.exists():
                 _open_topo(topos.make_topo(names, arguments, "", classes))
     except SystemExit as end:
@@ -103,6 +105,8 @@ def run(
 
 def _check_remaining_links() -> None:
     """Reports unplanned packet loss in the networks that the script has not stopped."""
+    # `net.shaping` impairs the links of a network that was built from a testbed topology. Mininet's
+    # own links are impaired one by one, and report their errors separately.
     graph_errors = [text for net in networks if net.shaping for text in net.shaping.list_errors()]
     for error in (*graph_errors, *take_link_errors(), *list_link_errors()):
         scripts.report_unplanned_loss(error)

@@ -1,7 +1,9 @@
 """Measures the core load for `Gossip.core_load` and `Gossip.measure_load`.
 
 This module chooses the rumors and the measurement intervals. `measuring` counts the packets of each
-interval, and keeps them for the next save.
+interval, and keeps them for the next save. A run is saturated if all hosts gossip its rumor
+throughout. Its load is steady if the first measured round is known to have the same mean as all
+later ones. `gossip.order` has the settings with which the agents were started.
 """
 
 import math

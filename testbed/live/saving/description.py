@@ -61,7 +61,8 @@ class Description:
 
 
 class Describer:
-    """Keeps the description of a network up to date while one gossip runs on it."""
+    """Keeps the description of a network up to date while the agents of one `start_gossip` call
+    run."""
 
     def __init__(self, links: LinkImpairments, origin: Origin, layout: Layout) -> None:
         self._links, self._net, self._origin = links, links.net, origin
@@ -82,9 +83,9 @@ class Describer:
                 self.layout = layout.renumber_hosts(self._graph).with_core_of(self._graph)
 
     def record_undescribed_change(self, changes: Sequence[Change]) -> None:
-        """Stores the first change that no fault describes, so that later gossips also know of it.
-        Queue changes are not stored, because the user can undo them. `_compare_with_graph` finds
-        them instead."""
+        """Stores the first change that no fault describes, so that the runs after a later
+        `start_gossip` also report it. Queue changes are not stored, because the user can undo them.
+        `_compare_with_graph` finds them instead."""
         for change in changes:
             if not (self._origin.undescribed or change.kind or change.is_queue_change):
                 self._origin.undescribed = change.description
@@ -98,6 +99,7 @@ class Describer:
         if self._net.graph is not None:
             self._graph = _apply_impairments(self._graph, impairments)
             self._undescribed = origin.undescribed or self._compare_with_graph(changes)
+        # "weather" means new link impairments, and "" a change that no fault describes.
         elif new_kinds & {"", "weather", "link_up"} or self._undescribed:
             graph, self._undescribed = self._read_graph()
             has_same_groups = _list_host_groups(graph) == _list_host_groups(self._graph)

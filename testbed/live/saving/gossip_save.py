@@ -1,4 +1,4 @@
-"""Collects the runs of one or more gossips, labels them, and passes them to `writer`."""
+"""Collects the runs of one or more `Gossip` objects, labels them, and passes them to `writer`."""
 
 import zlib
 from collections.abc import Sequence
@@ -30,8 +30,9 @@ def save_gossips(
     for gossip in gossips:
         gossip.controller.check_link_lateness()
         if gossip.controller.monitor.running:
-            gossip.controller.balance.check()
+            gossip.controller.balance.check()  # looks for unexplained packet loss
         for measured in gossip.measurer.collect_measurements(gossip.list_runs()):
+            # A run is identified by its start time and the seed in its start command (`order`).
             run_label = labels[gossip].setdefault((measured.order.seed, measured.start_ns), label)
             measurements.append(replace(measured, label=run_label))
     if not measurements:

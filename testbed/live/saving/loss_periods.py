@@ -13,6 +13,9 @@ from topologies.links import link_kinds
 
 
 class LossPeriod(NamedTuple):
+    """The dropped and offered packets of each lossy link direction in one time interval. `backend`
+    is the mechanism that dropped them, such as netem."""
+
     since_ns: int
     until_ns: int
     backend: str
@@ -39,7 +42,7 @@ class LossPeriods:
     def end_period(self) -> None:
         """Ends the current period, and begins the next. If a link was changed during the period,
         only its packets since that change are counted."""
-        with suppress(TestbedError, OSError):  # the packet balance reports such an error
+        with suppress(TestbedError, OSError):  # `packet_balance` reports such an error
             directions = [*list_shaped_directions(self._links)]
             start_counts, self._start_counts = self._start_counts, {}
             links, occurrences = [], Counter[Any]()

@@ -37,6 +37,7 @@ class Measurement:
     order: Order
     """The command that started the run on the agents."""
     gossip_seed: int
+    """The seed of the `start_gossip` call, from which each run's seed is derived."""
     code: bytes
     """The contents of the user's protocol file. Empty for a built-in protocol."""
     modules_hash: str
@@ -47,6 +48,7 @@ class Measurement:
     start_ns: int
     stop_ns: int
     records: Sequence[collector.Piece]
+    """The agents' trace records, in chunks."""
     loads: Sequence[tuple[int, Load]]
     """Pairs of a monotonic time and the counts at that time. Empty if the counters could not tell
     this run from another."""
@@ -54,6 +56,7 @@ class Measurement:
     """The row in `Load.amounts` of each link (sender, receiver) and router (name, name) that has a
     counter."""
     restarts: Sequence[Window]
+    """The time spans in which a fault, such as a restart, delayed a node."""
     reasons: Sequence[VoidReason]
     """Why the run is void (invalid). Checking its records may add further reasons."""
     discarded: int = 0
@@ -61,7 +64,8 @@ class Measurement:
     program_warnings: Sequence[str] = ()
     """Warnings about the external program, from all runs of the same gossip."""
     unexplained: str = ""
-    """The text of the reason that comes from the packet balance. Empty if there is none."""
+    """The error from `packet_balance`, which compares sent, received and dropped packets. Empty if
+    all packets are accounted for."""
     not_checked: str = ""
     """Why the packet balance could not check this run. Empty if it could."""
     bridges: frozenset[str] = frozenset()

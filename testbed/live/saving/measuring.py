@@ -1,7 +1,9 @@
 """Converts the monitor's recording into the measurements that a save stores.
 
 It decides which time span of a run is stored, as which kind of run, and whether the run is void
-(invalid). In a saturated run, all hosts already have the rumor, and the core load is measured.
+(invalid). In a saturated run, all hosts already have the rumor, and the core load is measured. A
+"dissemination" run is the spread of one rumor, and a "stream" run records failure detection. A
+run's `order` is the command that started it on the agents.
 """
 
 import itertools
@@ -47,7 +49,8 @@ class LoadInterval(NamedTuple):
 
 
 class Measurer:
-    """Measures intervals of the core load, and creates the measurements of one gossip."""
+    """Measures intervals of the core load, and creates the measurements for the agents of one
+    `start_gossip` call."""
 
     def __init__(self, controller: RunController) -> None:
         self._controller = controller
@@ -226,6 +229,7 @@ class Measurer:
     def _measure_runs(self, runs: Sequence[Run]) -> Iterator[Measurement]:
         now = self._monitor.sample()
         for run in runs:
+            # `run.closed` is the counter sample from when the run became complete.
             last, superseded = run.closed or now, run.start_ns < runs[-1].start_ns
             if run in self._finished:
                 yield self._finished[run]
@@ -249,6 +253,7 @@ class Measurer:
         title = f"the rumor from {self._monitor.session.layout.hosts[source]}"
         measured = self._measure_from_start(title, run, last, self._settings)
         rounds = run.round_of(last.time_ns)
+        # The "correct" nodes are those that are up and that the source can reach.
         unreached = measured.faults.state.correct(source) - run.arrivals_ns.keys()
         sending = run.last_send_ns > last.time_ns - SILENT_ROUNDS * run.order.round_s * 1e9
         sending |= not run.last_send_ns  # the run has just begun, or a program records no sends
@@ -375,6 +380,7 @@ def _describe_overdue_rounds(runs: Sequence[Run], last: Sample) -> str:
     """Returns a reason to void the runs if over 1% of the rounds that were due by the sample `last`
     ran late, and only after that sample. Otherwise, it returns ""."""
     records, *_ = collector.join_pieces(piece for run in runs for piece in run.records)
+    # A tick is the start of a host's round, and its `value` is its lateness in ns.
     due = records["time_ns"] - records["value"] <= last.time_ns
     if not len(ticks := records[due & (records["event"] == Event.tick)]):
         return ""

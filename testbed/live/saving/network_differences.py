@@ -56,9 +56,10 @@ def make_digest(text: str) -> str:
 
 @lru_cache(maxsize=256)
 def _make_key_without_core(graph: Graph) -> Hashable:
-    """Returns a key that is equal for graphs that differ only in their core, although the core may
-    change the spanning tree."""
+    """Returns a key that is equal for graphs that differ only in their core, even if the choice of
+    core has changed their spanning trees."""
     fields = frozenset(_collect_impairment_fields(graph).items())
+    # `lan` is how a subnet connects its hosts, and `near` has each node's radio neighbours.
     return _list_link_names(graph), fields, graph.lan, graph.routing, graph.near, graph.static_paths
 
 
@@ -85,6 +86,7 @@ def _list_candidate_properties(
             _format_impairments(graph, {key: values[key] for key in values.keys() & changed})
             for graph, values in zip(graphs, fields, strict=True)
         ],
+        # The links that this graph has, and that some other graph of a group lacks.
         "own_links": [
             ",".join(sorted(names & rewired, key=natural_sort_key)) or "none"
             for names in link_names
@@ -119,8 +121,8 @@ def _collect_impairment_fields(graph: Graph) -> _Fields:
 
 
 def _format_impairments(graph: Graph, fields: _Fields) -> str:
-    """Returns a text such as `r0-r1 loss_ratio=0.3; s2 delay_ms=5`. Links are named as in the fault
-    `weather`."""
+    """Returns a text such as `r0-r1 loss_ratio=0.3; s2 delay_ms=5`. Links are named as in a
+    `weather` fault, which is a schedule of link changes."""
     by_value: defaultdict[str, set[str]] = defaultdict(set)
     for (port, name), value in fields.items():
         by_value[f"{name}={value:g}" if isinstance(value, float) else f"{name}={value}"].add(port)

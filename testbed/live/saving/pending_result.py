@@ -55,6 +55,7 @@ class _PendingResult(Result):
                 del _deferred[absolute_dir]
             try:
                 with call_arguments.reword_errors():
+                    # This evaluates the claims and summarizes the tables.
                     outcome = finish.judge_tables(fields["run_dir"], fields["tables"])
                     stored = replace(outcome, run_dir=absolute_dir)
                     _complete_directory(stored, fields["tables"], draws=fields["_draws"])
@@ -63,6 +64,7 @@ class _PendingResult(Result):
                 raise
             fields["verdicts"], fields["summary"] = outcome.verdicts, outcome.summary
             fields["notes"] = tuple(note.text for note in outcome.notes)
+            # These are the same notes as objects, which also say where each is shown.
             fields["_placed_notes"] = outcome.notes
             del fields["_is_unevaluated"], fields["_draws"]
         del fields["_absolute_dir"]
@@ -79,7 +81,7 @@ def conclude_save(run_dir: Path, tables: RunTables, *, draws: bool) -> Result:
     can_defer = (
         absolute_dir in _drawn if draws else tables.manifest["script"]["saves"] > IMMEDIATE_SAVES
     )
-    if can_defer and not multiprocessing.parent_process():  # a pool may kill its workers
+    if can_defer and not multiprocessing.parent_process():  # a pool worker may skip `atexit`
         return _defer_evaluation(run_dir, tables, draws=draws)
     outcome = finish.conclude(run_dir, draw_plots=draws)
     if draws:

@@ -1,7 +1,8 @@
 """Turns the changes before and during a live run into the faults of an experiment.
 
 A fault names only the round in which it happened, so that repeated runs of a script have equal
-settings and share a row of the results. The timeline has the exact times.
+settings and share a row of the results. The timeline has the exact times. A "port" is one direction
+of a link, and the fault `weather` is a schedule of changes to the ports' impairments.
 """
 
 import math
@@ -46,6 +47,8 @@ def convert_to_faults(
         faults.append(
             _make_loss_fault(impairments, graph) or _make_weather_fault(impairments, graph)
         )
+    # `source="any"` lets a fault hit the multicast's source, too. The faults are fixed, so the seed
+    # of `draw` has no effect.
     for_any_source = [replace(fault, source="any") for fault in faults]
     timeline = FaultSampler(for_any_source, graph, round_s, math.inf).draw(0)
     state = State(graph.nodes, timeline)

@@ -47,6 +47,7 @@ _serialize_graph = lru_cache(maxsize=8)(manifest_json.to_text)
 
 def make_measured_cell(measured: Measurement) -> Cell:
     """Returns the cell of a measured run, including its faults and its label."""
+    # `policy` says whether the fault may hit the multicast's source, with the default filled in.
     cell_faults = tuple(replace(fault, source=fault.policy) for fault in measured.faults.faults)
     cell = make_cell(measured.order, measured.network, measured.settings)
     return replace(cell, faults=cell_faults, label=measured.label)
@@ -134,6 +135,7 @@ def make_identity_key(cell: Cell) -> str:
     run = replace(cell.run, repeats=1, rounds=1)
     network, parameters = cell.network or _serialize_graph(cell.graph()), _without_core_names(cell)
     normalized = replace(cell, index=0, run=run, network=network, parameters=parameters)
+    # These fields are derived from dry runs of the protocol, and are not settings.
     normalized = replace(normalized, timers=(), early_loads=())
     label = UNLABELLED if cell.label is None else cell.label
     return json.dumps(asdict(normalized) | {"label": label}, sort_keys=True, default=str)
@@ -194,8 +196,8 @@ def number_variants(cells: Sequence[Cell], derived: Sequence[str]) -> list[int]:
 
 
 def _with_core_names(cell: Cell, *, always: bool) -> dict[str, Any]:
-    """Returns the cell's parameters, with the routers of its actual core in `core`. Unless
-    `always`, that is done only if the parameters name a core."""
+    """Returns the cell's parameters, with the names of its actual core routers in `core`. If
+    `always` is false, the names are set only if the parameter already has some."""
     named, impairments = split_core(cell.parameters.get("core") or "")
     if not (always or named):
         return {**cell.parameters}

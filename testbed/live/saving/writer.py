@@ -3,6 +3,10 @@
 The directory itself is the only state, so the saves may come from several processes. A run is
 identified by its seed and its start time. If it has continued since it was saved, its rows are
 replaced.
+
+A measurement's `order` is the command that started the run on the agents. A "dissemination" run is
+the spread of one rumor, and a "saturated" run measures the load while all hosts gossip. In the
+stored data, a "boot" is one network.
 """
 
 import os
@@ -255,10 +259,12 @@ class _MergedRuns:
             "script": {
                 "id": SCRIPT_ID,
                 "saves": self._script.get("saves", 0) + 1,
+                # For each save, the number of the last run that was stored before it.
                 "runs_before": [*runs_before, last_run],
                 "parameters": derived,
                 "variants": saved_cells.number_variants([*self._cells.values()], derived),
                 "claims": named_claims,
+                # Whether the summary also lists open (inconclusive) claims.
                 "shows_open": bool(named_claims) or _varies_conditions(cells),
                 "only_loads": _has_only_loads(cells),
             },
@@ -284,8 +290,8 @@ class _MergedRuns:
         return checkpoints
 
     def _add_balance(self, stored: Sequence[str], checkpoints: Checkpoints) -> None:
-        """Adds the first unexplained loss of each cell, and what was not checked, to the health
-        report."""
+        """Adds the results of `packet_balance` to the health report: the first unexplained packet
+        loss of each cell, and why some losses could not be checked."""
         first: dict[int, str] = {}
         for each, index in zip(self._new, self._cells_of_new_runs, strict=True):
             name = f"{each.network.topology} of {each.network.graph.nodes}"
@@ -304,6 +310,7 @@ class _MergedRuns:
             table: pd.DataFrame = getattr(stored, name)
             if "cell" in table:
                 table = table.assign(cell=table["cell"].map(self._new_cell_indices))
+            # Stored message types are offset by a multiple of `NEXT` per protocol. Remove that.
             if "type" in table and len(table) and table["type"].max() >= message_types.NEXT:
                 table = table.assign(type=np.fmod(table["type"], message_types.NEXT))
             tables[name] = table
@@ -356,7 +363,9 @@ class _NewRuns(RunTableBuffer):
         _, timeline, state, _ = measured.faults
         faulty = state.failed
         if cell.run.kind == "dissemination":
+            # The "correct" nodes are those that are up and that the source can reach.
             faulty = {*range(cell.nodes)} - state.correct(int(measured.order.sources[0]))
+        # A `Replicate` is the runner's record of one run.
         replicate = Replicate(
             replace(measured.order, run=run),
             cell,
@@ -368,6 +377,7 @@ class _NewRuns(RunTableBuffer):
         )
         self.replicates.append(replicate)
         if cell.faults:
+            # `facts` returns the faults as an entry for the manifest.
             self.timelines.append(Batch(timeline, [replicate]).facts())
         link_failures = (step for step in timeline.steps if step.do == "down")
         self._disconnected[run] = frozenset(node for step in link_failures for node in step.nodes)
@@ -390,6 +400,7 @@ class _NewRuns(RunTableBuffer):
             for ends, row in measured.counter_rows.items()
             if ends[::-1] in measured.counter_rows
         }
+        # The graph's `places` are its routers and link directions, in the order of the table.
         rows = np.array([counter_rows.get(ends, -1) for ends in run.cell.graph().places])
         bridges = [
             row for name, row in run.cell.graph().numbers.items() if name in measured.bridges
@@ -465,6 +476,8 @@ def _choose_default_claims(cells: Sequence[Cell]) -> tuple[str, ...]:
     sizes = len({cell.nodes for cell in spreading}) > 1
     losses = len({cell.loss_ratio for cell in spreading}) > 1
     saturated = any(cell.run.kind == "saturated" for cell in cells)
+    # C1 and C5 are about push's latency as the size and the loss grow, C11 is about its core load,
+    # and C12 is about both the load and the latency of topology-aware gossip.
     applies = {"C1": sizes, "C5": losses, "C11": saturated, "C12": saturated or sizes}
     return tuple(claim for claim in applies if applies[claim])
 

@@ -1,5 +1,11 @@
 """Prepares the section of a report on each claim: its overall verdict, sentences on the results,
-and the verdicts on its parts."""
+and the verdicts on its parts.
+
+A `Standing` is the overall result of a claim. Its `rows` are the verdicts on the claim's parts, and
+`deciding` are those that determine the result. A part's `check` is true if the part is only a
+sanity check of the testbed. A verdict's `evidence` says where its data came from, such as
+"emulated", and `from_model` marks data from a mathematical model.
+"""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -72,8 +78,8 @@ def make_claim_entries(
     verdicts: Sequence[Verdict], left_out: Sequence[str] = (), *, of_script: bool = False
 ) -> list[ClaimEntry]:
     """Returns an entry for each built-in claim, and one for all the user's numeric limits.
-    `left_out` are the experiments that a short validation skipped. `of_script` says whether a
-    script made the runs, which changes the advice."""
+    `left_out` are the experiments that a short run of `testbed validate` skipped. `of_script` says
+    whether a script made the runs, which changes the advice."""
     results = [*registry.standings(verdicts)]
     if bounds := user_claims.select_numeric_bounds(verdicts):
         results.append(registry.standing(bounds))
@@ -101,6 +107,7 @@ def _make_claim_entry(result: Standing, left_out: Sequence[str], *, of_script: b
         facts=facts,
         untested=_list_untested_parts(rows, parts),
         untested_note=_explain_untested_parts(rows, parts, skipped_experiments),
+        # A case study names the real `system` that it is about.
         is_case_study=bool(claim and claim.system),
         strip=charts.make_verdict_strip(stated[0]) if stated else None,
         parts=[
@@ -112,6 +119,8 @@ def _make_claim_entry(result: Standing, left_out: Sequence[str], *, of_script: b
 
 def _make_title(result: Standing) -> str:
     first = result.rows[0]
+    # `BOUND` is the ID of the user's own claims. `own` names a user's protocol that was tested in
+    # place of a built-in one.
     if result.id != BOUND:
         title = result.claim.title if result.claim else first.statement
     elif len({row.part for row in result.rows}) > 1:
@@ -127,6 +136,7 @@ def _describe_results(result: Standing) -> list[str]:
         result, [row for row in result.rows if not row.from_model]
     )
     texts += standing_lines.describe_other_constants(result)
+    # The claim is about growth, but the runs had only one network size.
     if result.one_size:
         texts.append(standing_lines.ONE_SIZE)
     return [f"{text[0].upper()}{text[1:]}." for text in texts]
@@ -137,6 +147,7 @@ def _select_stated_verdicts(rows: Sequence[Verdict], parts: Mapping[str, Part]) 
     not hold. Otherwise it is one verdict for each statement of the claim, from the strongest
     evidence."""
     rows = sorted(rows, key=lambda row: (row.evidence != "emulated", row.from_model))
+    # `says` is a part's sentence for readers, and is empty if it has none.
     says = {name: part.says for name, part in parts.items()}
     first = wording.choose_decisive_verdict(rows, says)
     if first is None or first.verdict not in wording.HELD:
@@ -156,11 +167,13 @@ def _explain_verdicts(
     facts, listed_means = [], []
     for row in stated:
         part, name = parts.get(row.part), wording.name_part(row, rows)
+        # `by_size` names a quantity whose mean is listed for each network size.
         if part and part.by_size:
             means = part.by_size, wording.format_means_by_size(row)
             part = replace(part, by_size="") if means in listed_means else part
             listed_means.append(means)
         facts.append(
+            # `_describe_results` has already printed `shown`, the summary of what the runs showed.
             _explain_verdict(row if row.from_model else replace(row, shown=""), part, name)
         )
     return facts

@@ -34,13 +34,15 @@ def interleave_replays(
     *,
     validated: bool,
 ) -> list[Replay]:
-    """Returns the replays of all experiments, in the order of the page."""
+    """Returns the replays of all experiments, in the order of the page. `validated` says whether
+    the page reports on `testbed validate`."""
     # Alternate between the experiments, so that none of them fills the page.
     turns = zip_longest(
         *(list_replays(*each) for each in zip(tables, summaries, names, strict=True))
     )
     replays = [replay for turn in turns for replay in turn if replay is not None]
     if validated:
+        # Start with the experiment that spreads a multicast on the three-level hierarchy.
         replays.sort(key=lambda replay: replay.experiment != three_levels.SPREAD)
     return replays
 
@@ -56,8 +58,9 @@ def limit_replays(replays: Sequence[Replay]) -> list[Replay]:
 
 
 def list_replays(tables: RunTables, rows: Sequence[Row], experiment: str) -> list[Replay]:
-    """Returns the replays of a run directory, named after their cells. The cells that the headline
-    describes come first, and among those the best protocols."""
+    """Returns the replays of a run directory, named after their cells. The cells that the result's
+    summary sentence describes come first, and among those the protocols with the best delivery,
+    time and cost."""
     names = cell_summary.names(rows)
     cells = {row["cell"]: (name, row) for name, row in zip(names, rows, strict=True)}
     main_cells = varied.find_main_cells(rows)

@@ -1,7 +1,8 @@
 """Reads the content of the report of a run or a validation from its directory.
 
-If some of a validation's run directories have been deleted, the report shows the verdicts without
-those runs, and a note says so.
+A validation is the result of `testbed validate`, and has a run directory for each experiment. If
+some of these directories have been deleted, the report shows the verdicts without those runs, and a
+note says so.
 """
 
 from collections.abc import Mapping, Sequence
@@ -52,7 +53,8 @@ def load_content(
     run_dir: Path, metrics: Sequence[str] = (), loaded: Sequence[RunTables] = ()
 ) -> tuple[Content, list[RunTables]]:
     """Makes the content of the page for a run directory or a sweep. Also returns the tables for its
-    plots. `metrics` replace the stored choice, and `loaded` the stored tables."""
+    plots. `metrics`, if given, replace the stored choice of metrics to show. If the caller has
+    already read the tables, it passes them as `loaded`."""
     if (run_dir / run_directory.SWEEP).is_file():
         return load_sweep_content(run_dir, metrics, loaded)
     tables, unreadable_notes = ([*loaded], []) if loaded else _load_tables(run_dir)
@@ -76,6 +78,7 @@ def load_content(
     names = _name_experiments(tables)
     replays = interleave_replays(tables, summaries, names, validated=validated)
     shown = limit_replays(replays)
+    # The `answer` has the summary sentence (`headline`), the results table and its notes.
     answer = assembly.make_answer([] if validated else summaries[0], verdicts)
     notes = [*answer.remarks]
     if not validated:
@@ -136,6 +139,7 @@ def _list_claims(
 ) -> list[ClaimEntry]:
     """Returns the claims for the page. Those that the runs cannot test are omitted, unless the user
     asked for them."""
+    # "shows_open" means that a script's report should also list inconclusive claims.
     if not (validated or manifest.get("script", {}).get("shows_open")):
         verdicts = wording.select_testable(verdicts)
     cannot_run = manifest.get("left_out_because") or {}
@@ -152,6 +156,7 @@ def _describe_execution(
         notes.append(_FURTHER_RUNS_NOTE)
     for name, reason in (manifest.get("left_out_because") or {}).items():
         notes.append(f"{name} was not run: {reason}.")
+    # Warn if the result was tested again after runs were added, which raises the error rate.
     notes += describe_looks(manifest)
     notes += _describe_clock(manifest) if validated else clock_lines.describe_runs(tables)
     return notes
@@ -166,6 +171,7 @@ def _describe_clock(manifest: Mapping[str, Any]) -> list[str]:
 def _compare_with_lecture(tables: Sequence[RunTables]) -> list[str]:
     """Returns the sentences that compare the user's protocols with the lecture's, as `--details`
     prints them."""
+    # `name_arms` labels each protocol variant that is compared.
     texts = user_protocols.describe_against_push(
         tables, row_settings.name_arms, max_variants=MAX_NAMED
     )

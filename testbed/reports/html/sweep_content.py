@@ -26,8 +26,13 @@ from testbed.summary.answer import assembly
 def load_sweep_content(
     folder: Path, metrics: Sequence[str], loaded: Sequence[RunTables]
 ) -> tuple[Content, list[RunTables]]:
-    """Returns the page content of a sweep and the tables of its trials. The trials are shown as one
-    experiment, with a table of all points and their epidemics."""
+    """Returns the page content of a sweep, and the tables of its trials.
+
+    A trial has the runs for one point, which is one value of each swept setting. The trials are
+    shown as one experiment, with a table of all points and with animated replays (`epidemics`) of
+    their multicasts. `metrics`, if given, replace the stored choice of metrics to show. If the
+    caller has already read the tables, it passes them as `loaded`.
+    """
     plan = run_directory.read_manifest(folder, run_directory.SWEEP)
     points, paths, trial_tables = zip(*sweep_trials.load(folder, metrics, loaded), strict=True)
     tables = [*trial_tables]
@@ -46,6 +51,7 @@ def load_sweep_content(
     healths = [each.health for each in tables]
     reasons = dict.fromkeys(reason for each in healths for reason in each["reasons"])
     verdicts = [*evaluate(map(SweepTrial, tables, points)).verdicts]
+    # The `answer` has the summary sentence (`headline`), the results table and its notes.
     answer = assembly.make_answer(rows, verdicts, keys)
     progress = sweep_trials.describe_unfinished(len(tables), len(plan["trials"]))
     content = Content(
