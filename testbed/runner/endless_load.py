@@ -3,6 +3,9 @@
 If every message triggers another over links without delay, the agents are never idle, and the load
 says nothing about the protocol. In the simulator, the clock of such a run never advances. So a busy
 run is simulated once, to distinguish it from a run that merely sends many messages.
+
+A `Replicate` is the record of one run. Its `order` is the start command for the agents, with the
+run's number (`run`), protocol and seed.
 """
 
 from collections.abc import Sequence
@@ -23,9 +26,9 @@ lazy from testbed.simulator.events.engine import Simulation, StandstillError
 lazy from testbed.simulator.events.unicast_paths import Network
 
 BUSY_SENDS_PER_ROUND = 5
-"""A run is simulated if a host has sent more than this many messages per round. An endless exchange
-that is on time sends at least as many, because each of its two hops takes less than a tenth of a
-round."""
+"""A run is simulated if a host has sent more than this many messages per round. Two hosts that
+reply to each other without end send at least as many. Unless the run is void for lateness, each
+message is handled within a tenth of a round, so a round trip takes at most a fifth."""
 
 REASON = VoidReason(
     "the load was limited by the machine, because the agents were never idle: either every message "
@@ -61,12 +64,15 @@ def _does_simulation_stall(replicate: Replicate) -> bool:
     """Simulates a run without its faults, and returns whether endless events at one instant keep
     the clock from advancing."""
     order, network = replicate.order, Network(replicate.cell.graph())
+    # Take the fields of the start command that `Simulation` accepts as parameters.
     arguments = order._arguments(signature(Simulation).parameters)
     arguments["sources"] = order.sources if order.messages else []
     arguments["max_events"] = endless.max_emulated_events(network.nodes)
     try:
         with time_limit():
             simulation = Simulation(network, registry.load(order.protocol), **arguments)
+            # Simulate as long as the emulated run lasted. `first_ns` is the time of its first
+            # multicast.
             simulation.advance(order.first_ns + replicate.stop_ns - replicate.start_ns)
     except StandstillError:
         return True

@@ -1,7 +1,9 @@
 """Builds the table `runs`, and applies the checks that void a run (exclude it from the analysis).
 
 Emulated experiments, the simulator and scripts all call `make_run_table`. Failures that are noticed
-during a run, such as the death of an agent, are already in `Replicate.reasons`.
+during a run, such as the death of an agent, are already in `Replicate.reasons`. A `Replicate` is
+the record of one run. Its `order` is the start command for the agents, in which `run` is the run's
+number.
 """
 
 from collections.abc import Mapping, Sequence
@@ -33,8 +35,9 @@ def make_run_table(
     2. No node may deliver a multicast that nobody sent.
     3. In emulation, its agents must be on time, and the kernel must accept their datagrams.
 
-    The last check excuses what faults have caused. By run, `fault_windows` are the times in which a
-    fault delayed an agent, and `unplugged_nodes` are the nodes whose links a fault took down.
+    The last check ignores lateness and send errors that an injected fault has caused. For each run
+    number, `fault_windows` are the times in which a fault delayed an agent, and `unplugged_nodes`
+    are the nodes whose links a fault took down.
     """
     endless_cells: set[int] = set()
     if not (is_simulated or is_preliminary):
@@ -44,18 +47,22 @@ def make_run_table(
     for run in replicates:
         reasons = [*run.reasons]
         if run.cell.index in endless_cells:
-            reasons.insert(0, endless_load.REASON)  # it explains the other reasons
+            reasons.insert(0, endless_load.REASON)  # first, because it causes the others
         if run.order.run in unsent_reasons and (is_simulated or not _has_kill_fault(run)):
             reasons.append(unsent_reasons[run.order.run])
         rows.append(replace(run, reasons=reasons).row())
     runs = pd.DataFrame(rows)
     if is_simulated:
+        # `GATES` names the columns that measure lateness, which is 0 in a simulation.
         return runs.assign(**dict.fromkeys(health.GATES, 0.0), voided=runs["reasons"] != "")
-    unexcused = without_expected_lateness(events, runs, fault_windows or {}, unplugged_nodes or {})
-    return health.void_runs(runs, unexcused)
+    events_to_check = without_expected_lateness(
+        events, runs, fault_windows or {}, unplugged_nodes or {}
+    )
+    return health.void_runs(runs, events_to_check)
 
 
 def _has_kill_fault(run: Replicate) -> bool:
     """Returns whether a fault kills agents. An emulated source that is killed may not have written
     the record of its multicast, which then looks as if nobody had sent it."""
+    # `fault.record` describes the kind of fault, and `steps` are its actions.
     return any("kill" in fault.record.steps for fault in run.cell.faults)

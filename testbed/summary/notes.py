@@ -1,7 +1,8 @@
 """A note is a sentence about a result, with its subjects and its place on the screen.
 
-The headline and JSON have the full text of a note. The screen shows it once: as the footnote of the
-column that it is about, or at its `place` if the table has no such column.
+JSON and the *headline*, which is the whole result in prose, have the full text of a note. The
+terminal output shows it once: as the footnote of the column that it is about, or at its `place` if
+the table has no such column.
 """
 
 from collections.abc import Iterable
@@ -12,15 +13,16 @@ from testbed.evaluation.rows.row_settings import capitalize
 
 # These are the subjects of notes that are not about a column.
 GAPS = "gaps"
-"""The dashes in the cells that missed hosts."""
+"""The dashes that replace missing values in the rows whose runs missed hosts."""
 PARENTHESES = "parentheses"
-"""The factors that are not significant."""
+"""The ratios that are shown in parentheses, because the difference is not significant."""
 PARTIAL_COSTS = "partial"
-"""The costs that are marked with a star."""
+"""The costs that are marked with an asterisk, because the protocol was still sending when the count
+ended."""
 ROUND_LENGTH = "round length"
 """The length of a round, which the caption states."""
 MISSING_LOADS = "missing loads"
-"""The loads of programs that could not be measured."""
+"""The loads of external programs that could not be measured."""
 
 
 class Place(Enum):
@@ -40,7 +42,8 @@ class Note:
     """The full text. A sentence gets its capital letter and full stop when it is displayed."""
     place: Place = Place.LINE
     about: tuple[str, ...] = ()
-    """Metrics, kinds of measure or other subjects. The first that a table has gets the footnote."""
+    """The subjects of the note: metric names, kinds of column such as the load, or the constants
+    above. The footnote is attached to the first subject that appears in the table."""
     short: str = ""
     """A shorter wording that replaces `text` below a table."""
 

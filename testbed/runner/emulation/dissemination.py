@@ -1,7 +1,13 @@
 """Runs a batch of emulated multicasts in real time: starts them, injects faults, and stops them.
 
 A run is complete when all *correct* nodes (those that are up and connected to the source) have the
-multicast, and no failed node will come back. Its `Horizon` decides when it ends.
+multicast, and no failed node will come back. Its `Horizon`, which is its time limit, decides when
+it ends. A *batch* is a group of runs that share their faults, and a *session* is a running network
+with its agents.
+
+A `Replicate` is the record of one run. Its `order` is the start command for the agents, in which
+`run` is the run's number. Its `reasons` say why the run is void. A node is *infected* once it has
+the multicast.
 """
 
 import time
@@ -109,6 +115,7 @@ class Dissemination:
             # The previous run must leave no state on the links.
             if self._runs_interfere and not self._active_runs:
                 self._session.wait_until_idle()
+                # Randomize the state of each link's loss model, such as being in a burst.
                 self._session.shaping.redraw_states()
             start_on_agents(new_runs)
             self.fault_injector.start_ns = self._batch.replicates[0].start_ns
@@ -129,10 +136,12 @@ class Dissemination:
                 run.infected.add(node)
                 run.ever_infected.add(node)
                 infected_ratio = len(run.ever_infected) / self._node_count
+                # Some faults are triggered when a given fraction of the nodes is infected.
                 self.fault_injector.playback.reached(infected_ratio, self.fault_injector.seconds())
                 rounds = (self._session.now_ns() - run.replicate.start_ns) / self._round_ns
                 self._progress.reached(number, len(run.infected), self._node_count, rounds)
         self._meter.read_if_due(self.fault_injector.next_s - self.fault_injector.seconds())
+        # The live progress display shows the core's load.
         if self._progress.wants_core():
             _, counts = self._session.sample_core()
             self._progress.report_core_packets(sum(count.packets for count in counts))
@@ -166,6 +175,7 @@ class Dissemination:
                 now_ns, len(run.infected), is_complete, self.fault_injector.state, is_sending
             )
             if run.horizon.update(status) is Phase.ENDED or replicate.reasons:
+                # Record the nodes that are down or disconnected from the source.
                 replicate.faulty = frozenset(range(self._node_count)) - correct_nodes
                 self._end_detector.record_end(replicate, now_ns)
                 ended_runs.append(number)

@@ -1,4 +1,9 @@
-"""Estimates how long the cells of an experiment take on emulated hosts."""
+"""Estimates how long the cells of an experiment take on emulated hosts.
+
+The `kind` of a run is a single multicast, a "stream" of multicasts, or "saturated" (all hosts
+gossip from the start). A run lasts at most `horizon_rounds`, and continues for `linger_rounds`
+after the last delivery. `clock = "skip"` selects virtual time.
+"""
 
 from dataclasses import replace
 from math import ceil, inf, log, log1p
@@ -21,9 +26,9 @@ _MIN_PROGRAM_STARTS = 5
 interval."""
 
 _RUNS_PER_PROGRAM_START = 5
-"""Runs share a start of an external program, because it takes several seconds. With five group
-sizes of 80 runs each, the latency claim (C1) still gets the 59 samples that it needs to show a
-reliability of 95%."""
+"""Runs share a start of an external program, because it takes several seconds. With five network
+sizes of 80 runs each, there are still 80 starts. The built-in latency claim needs 59 samples to
+show that 95% of the runs reach every host."""
 
 _PROGRAM_START_S = 7.0
 """The usual time to start an external program, measure its idle traffic, and wait for that traffic
@@ -39,6 +44,7 @@ def estimate_with_claims_s(cell: Cell) -> float:
     """Estimates the seconds that a cell takes if the user has claims, so that an external program
     is restarted for each run."""
     program = catalog.find(cell.protocol_source)
+    # `settle_s` is a pause after the program has started, until its initial traffic has ended.
     starts_s = cell.run.repeats * (_PROGRAM_START_S + program.settle_s) if program else 0.0
     return expected_s(cell) + starts_s
 
@@ -48,6 +54,7 @@ def count_program_starts(experiment: Experiment, cell: Cell) -> int:
     start count as one sample, so if the user has claims, only concurrent runs share a start."""
     concurrent_runs = cell.run.concurrent or 1
     if experiment.expect:
+        # `MEASUREMENTS` is the minimum number of samples for a load.
         min_starts, runs_per_start = loads.MEASUREMENTS, concurrent_runs
     else:
         min_starts = 1 if cell.faults else _MIN_PROGRAM_STARTS
@@ -56,8 +63,8 @@ def count_program_starts(experiment: Experiment, cell: Cell) -> int:
 
 
 def estimate_setup_s(cell: Cell) -> float:
-    """Estimates a cell's part of the seconds for building and removing its network. Most networks
-    are shared by two cells."""
+    """Estimates a cell's fraction of the seconds for building and removing its network. Most
+    networks are shared by two cells."""
     return 0.2 + 0.002 * cell.nodes
 
 
@@ -68,8 +75,8 @@ def estimate_runs_s(cell: Cell) -> float:
         return _estimate_datagrams(cell) / _VIRTUAL_TIME_DATAGRAMS_PER_S
     concurrent_runs = compute_concurrency(cell, round_s)
     if run.kind == "saturated":
-        runs, periods = saturation.plan_runs(cell, concurrent_runs, in_real_time=True)
-        return ceil(runs / concurrent_runs) * (periods + run.warmup_rounds) * round_s
+        runs, measured_rounds = saturation.plan_runs(cell, concurrent_runs, in_real_time=True)
+        return ceil(runs / concurrent_runs) * (measured_rounds + run.warmup_rounds) * round_s
     if run.kind == "stream":
         rounds: float = EXPECTED_ROUNDS + run.linger_rounds
         if run.duration_s or not run.messages:
@@ -93,8 +100,10 @@ def _estimate_datagrams(cell: Cell) -> float:
     """Estimates the number of datagrams that the runs of a cell send."""
     run, datagrams_per_round = cell.run, cell.nodes * int(cell.options.get("fan_out", 1))
     if run.kind == "saturated":
-        runs, periods = saturation.plan_runs(cell, compute_concurrency(cell, run.planned_round_s))
-        return runs * periods * datagrams_per_round
+        runs, measured_rounds = saturation.plan_runs(
+            cell, compute_concurrency(cell, run.planned_round_s)
+        )
+        return runs * measured_rounds * datagrams_per_round
     if run.kind == "stream":
         seconds = warm_up_s(cell) + run.sending_s()
         rounds = seconds / run.planned_round_s + EXPECTED_ROUNDS + run.linger_rounds

@@ -3,6 +3,9 @@
 Each agent reports whether it still has something to send, and the time of its latest message. A run
 is *quiet* if no agent has anything left to send, and every message in flight has had time to
 arrive.
+
+A `Replicate` is the record of one run. Its `order` is the start command for the agents, in which
+`run` is the run's number, and `until_quiet` says that the protocol is expected to stop by itself.
 """
 
 from agents.runtime.activity import MIN_REPORT_INTERVAL_NS
@@ -23,9 +26,12 @@ class EndDetector:
     ) -> None:
         self._session, self._fault_injector = session, fault_injector
         self._has_queues = has_rates(session.graph)
+        # A fault can change delays if it has a `profile` (a schedule of link impairments), or if it
+        # reroutes packets.
         can_delays_change = any(
             fault.profile or fault.reroute_s is not None for fault in cell.faults
         )
+        # `crossing_time_s` is the time that a packet needs to cross the network.
         max_delay_s = max(
             crossing_time_s(cell), session.shaping.longest_s if can_delays_change else 0
         )
@@ -53,9 +59,10 @@ class EndDetector:
         activity = self._session.activity(replicate.order.run)
         fault_state = self._fault_injector.state
         sending_nodes = activity.busy - fault_state.failed
+        # A paused node may still resume, and react to the messages in its queue.
         if sending_nodes or fault_state.holds_messages(self._fault_injector.playback):
             return False
-        if self._has_queues and self._session.shaping.held():
+        if self._has_queues and self._session.shaping.held():  # packets are still queued
             self._last_queued_ns = now_ns
         silent_since_ns = max(activity.reported_ns, self._last_queued_ns, replicate.start_ns)
         return now_ns > silent_since_ns + self._required_silence_ns

@@ -2,7 +2,7 @@
 
 A program does not report when it is done with a multicast, so this is inferred from the routers'
 counters. They are read in steps of equal length. Every measurement lasts a whole number of steps,
-so a heartbeat whose period divides the step cancels exactly.
+so a periodic heartbeat adds the same count to each step if its period divides the step.
 """
 
 import math
@@ -57,7 +57,8 @@ class IdleTraffic:
         self.measure(start_ns, _START_OFFSET_STEPS)
 
     def measure(self, start_ns: int, offset_steps: float) -> None:
-        """Measures the idle traffic of a program that has just started."""
+        """Measures the idle traffic of a program that has just started. The first reading is
+        `offset_steps` steps after `start_ns`."""
         self.readings: list[Snapshot] = []
         start_ns += round(offset_steps * self._step_ns)
         for step in range(2 * IDLE_STEPS + 1):
@@ -76,8 +77,8 @@ class IdleTraffic:
         is_fault_free: bool,
     ) -> tuple[Snapshot, bool]:
         """Waits until the traffic is back at the idle rate. Returns the last reading, and whether
-        the traffic was idle by then. It gives up if the program keeps sending after `horizon_ns`,
-        or at the first extra traffic if it also gave up last time.
+        the traffic was idle by then. It gives up if the program keeps sending after `horizon_ns`
+        (the runs' time limit), or at the first extra traffic if it also gave up last time.
 
         `before` and `after` are the readings before and after the runs of this measurement.
 
@@ -96,8 +97,9 @@ class IdleTraffic:
         while len(idle_readings) <= required_idle_steps or step <= (self._tail_steps or 0):
             step += 1
             idle_readings.append(reading := self._read_at(start_ns + step * self._step_ns))
-            # Sparse extra packets show only in the sum of all steps. A late heartbeat cancels out
-            # over two steps.
+            # Compare with the first idle reading, because a low rate of extra packets is
+            # significant only over all steps. Also compare with the reading two steps ago, and not
+            # one, so that a heartbeat which slips into the next step does not count as extra.
             two_steps_ago = idle_readings[-3:][0]
             if any(
                 self._exceeds_idle_rate(self._rates, earlier, reading)
@@ -107,7 +109,8 @@ class IdleTraffic:
                 if self._gave_up_last_time or is_past_horizon:
                     self._gave_up_last_time, self._tail_steps = True, None
                     return reading, False
-                # A timer that backs off doubles its pause, which is known only to within a step.
+                # With exponential backoff, the next pause is twice as long as this one. A pause is
+                # measured in whole steps, so one step is added as a margin.
                 pause = step - last_busy_step
                 required_idle_steps = max(required_idle_steps, 2 * (pause + 1) if pause > 1 else 1)
                 idle_readings, last_busy_step = [reading], step

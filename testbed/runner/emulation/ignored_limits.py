@@ -1,8 +1,11 @@
 """Checks that the runs of a cell with `clock = "skip"` stayed well below its links' limits.
 
-That clock ignores the links' rates and queue sizes. The result is still valid if the links
-were nearly idle, as `testbed.verdicts.assumptions.SPARE_CAPACITY` defines. Each run is assumed to
-have the links to itself, as it has in real time on links with limits.
+That clock ignores the links' rates and queue sizes. The result is still valid if the links were
+nearly idle, as `testbed.verdicts.assumptions.SPARE_CAPACITY` defines. Each run is checked
+separately, because in real time the runs on links with limits take place one after another.
+
+A `Replicate` is the record of one run. Its `order` is the start command for the agents, and its
+`reasons` say why it is void.
 """
 
 from collections.abc import Sequence
@@ -39,6 +42,7 @@ def check_spare_capacity(
         return [
             {"limits": limits, "busy_ratio": link_use.busy_ratio, "neglected_ms": ignored_delay_ms}
         ]
+    # `instead` describes in a few words how the runs violate the assumption.
     assert SPARE_CAPACITY.instead is not None
     reason = (
         f"clock = skip ignored {' and '.join(limits)}, but {SPARE_CAPACITY.instead(conditions)}"

@@ -4,6 +4,10 @@ The packets of agents carry their run number, so each run is counted separately.
 external program do not, so its runs are counted together, as one batch.
 
 The *core* consists of the routers that connect the subnets. Its load is recorded over time too.
+
+A `Replicate` is the record of one run. Its `order` is the start command for the agents, in which
+`run` is the run's number. Its `reasons` say why the run is void. A *session* is a running network
+with its agents. `session.skipping` is set only in virtual time.
 """
 
 import math
@@ -26,8 +30,9 @@ _ANY_RUN = -1
 """The key in `Snapshot.counts` for the packets of an external program, which have no run number."""
 
 _READ_AHEAD_NS = 2_000_000
-"""In real time, the core is read this long before a round ends. Otherwise the reading would compete
-with the faults and synchronous rounds that are due then, and split their packets at random."""
+"""In real time, the core is read this long before a round ends. Faults and synchronous rounds are
+due exactly at that end. A simultaneous reading would delay them, and would count a random part of
+their packets in the wrong round."""
 
 _PAUSE_FACTOR = 9
 """In real time, a reading is followed by a pause that is this many times as long. So a large core
@@ -124,6 +129,8 @@ class LoadMeter:
         """Reads the packet counters of all routers, or without `all_routers` only the counters
         needed for the core's load. If there is no core, the root router is read instead."""
         session, graph, snapshot = self._session, self._session.graph, Snapshot()
+        # Detour routers are outside the core, but send some packets back into it. Their counters
+        # are needed to count such packets only once.
         routers = sorted(graph.cores or [graph.core.name]) + sorted(graph.detour_routers)
         if all_routers:
             routers.extend(graph.numbers)
@@ -228,6 +235,7 @@ class LoadMeter:
         self, before: Snapshot, after: Snapshot, counter_key: int, cell: Cell
     ) -> loads.Amounts:
         """Returns the packets and bytes that were counted between two readings."""
+        # `data_types` are the message types that carry a payload.
         graph, data_types = self._session.graph, loads.data_types(cell)
         old, new = (
             loads.sum_amounts(graph, reading.counts.get(counter_key, ()), data_types, with_own=True)

@@ -6,7 +6,7 @@ earlier networks had run before it, and checkpoints are read in the order of the
 tables equal a serial run's tables.
 
 Because run numbers are fixed in advance, a finished cell never waits in memory for an earlier
-network. A retried cell gets numbers above all planned ones.
+network. A retried cell gets run numbers above all planned ones.
 """
 
 import importlib
@@ -34,6 +34,8 @@ HOST_BYTES = 750_000
 def is_live_display(progress: Progress) -> bool:
     """Returns whether the progress display follows single runs, as `--live` does. Such a display
     can show only one network."""
+    # Such a display overrides the callbacks for a reached host, for finished runs, and for sampling
+    # the core's load.
     hooks = "reached", "judged", "wants_core"
     return any(getattr(type(progress), name) is not getattr(Progress, name) for name in hooks)
 
@@ -71,6 +73,7 @@ def run_networks(
 
         for method in ("add", "replace", "add_file"):
             setattr(checkpoints, method, partial(send, method))
+        # `catch_shortage` turns a lack of resources, such as a full disk, into a clear error.
         call_in_lab(name, atomic_files.catch_shortage(name)(partial(networks[name], worker)))
 
     importlib.import_module("scipy.special")  # saves each worker half a second of importing

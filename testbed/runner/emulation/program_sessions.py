@@ -3,6 +3,10 @@
 A *session* is one running network with a process of the program on each host. A program that does
 not start or cannot work voids only its own cells, and its logs are kept. If none of its output on a
 terminal matches the patterns in its description, it gets a second attempt with a pipe.
+
+The *description* is the program's TOML file. `boot` is the serial number of a network. A
+`Replicate` is the record of one run. Its `order` is the start command for the agents, in which
+`run` is the run's number. Its `reasons` say why the run is void.
 """
 
 import warnings
@@ -59,7 +63,8 @@ class ProgramSessions:
         """The programs whose output matches their patterns only through a pipe, not on a
         terminal."""
         self._error_by_setup: dict[object, str] = {}
-        """The error of each program that cannot work, by the `setup` in which it has failed."""
+        """The error of each program that cannot work, by the `setup` in which it has failed. A
+        setup is the program with its options and network, at any number of hosts."""
 
     def begin_network(self, cells: Sequence[Cell]) -> None:
         """Discards the diagnosis of the previous network's program."""
@@ -70,9 +75,9 @@ class ProgramSessions:
     ) -> None:
         """Runs the cells of an external program on one network, or voids them if the program fails.
 
-        `setup` identifies the conditions apart from the group size: a program that proves broken is
-        not started again with the same one. Raises `SessionError` if the program fails after some
-        runs, or if the experiment would have no other results.
+        `setup` identifies the conditions apart from the number of hosts: a program that proves
+        broken is not started again with the same one. Raises `SessionError` if the program fails
+        after some runs, or if the experiment would have no other results.
         """
         if setup in self._error_by_setup:
             self._void_cells(boot, cells, self._error_by_setup[setup])
@@ -103,6 +108,7 @@ class ProgramSessions:
         if expects_reports and not self._tables.network.has_reports:
             reason = explain_missing_reports(program, self.findings.is_impaired)
             report.errors.insert(0, f"{cells[0].protocol}: {reason}")
+        # The description may have patterns for statistics that the program prints itself.
         if program.counts:
             texts = (log.decode(errors="replace") for log in logs.values())
             report.facts["counts"] = program.counted(texts)
@@ -143,6 +149,7 @@ class ProgramSessions:
             try:
                 self._run_session(boot, cells, logs)
             except SessionError:
+                # `is_retry` is cleared once the program has been seen to work.
                 has_pipe_helped = (
                     self._tables.network.checkpointed_tables or not self.findings.is_retry
                 )
@@ -158,6 +165,7 @@ class ProgramSessions:
         program had a terminal that its description does not ask for."""
         has_failed_restart = self._tables.replicates and not isinstance(error, BrokenProgram)
         has_worked = has_failed_restart or self._tables.network.checkpointed_tables
+        # A program that `speaks` a message protocol, such as Maelstrom's, needs no terminal.
         has_default_terminal = program.terminal is None and not program.speaks
         is_untried = has_default_terminal and source not in self.piped_programs
         return self.findings.is_unmatched and is_untried and not has_worked
@@ -171,6 +179,7 @@ class ProgramSessions:
         """Returns whether this program is the experiment's only protocol, and no cell is
         finished."""
         sources = {cell.protocol_source for cell in self._experiment.cells}
+        # `joined("cells")` lists the finished cells of all checkpoints.
         return sources == {source} and not self._tables.checkpoints.joined("cells")
 
     def _have_all_runs_failed(self, boot: int) -> bool:
@@ -207,7 +216,7 @@ class ProgramSessions:
 def explain_missing_reports(program: Program, is_impaired: bool) -> str:
     """Returns a message on why no host may have reported any multicast. `is_impaired` says that the
     runs had loss, rate limits or faults."""
-    if program.speaks:
+    if program.speaks:  # it uses the JSON protocol of the Maelstrom test harness
         reason = "no reply to `read` listed any broadcast; the replies are in"
     else:
         reason = "no host reported any multicast, not even its source; "
@@ -219,6 +228,7 @@ def explain_missing_reports(program: Program, is_impaired: bool) -> str:
             reason += "them all, so try without these; otherwise "
         reason += "compare the pattern `delivered` with"
     reason += " the folder `logs` of the run directory"
+    # The description does not say how the program multicasts or delivers.
     if not program.promises_deliveries:
         reason += "; a failure detector needs the pattern `failed`, and a stream such as "
         reason += "the experiment failure_detection"

@@ -1,7 +1,11 @@
-"""Replays emulated runs in the simulator, and compares when fault host received the multicast.
+"""Replays emulated runs in the simulator, and compares when each host received the multicast.
 
 A replay gets the packet losses and delays that were recorded in the emulated run. The built-in
 claim `twins`, which says that both engines agree, uses the result.
+
+A `Replicate` is the record of one run. Its `order` is the start command for the agents, with the
+run's number, protocol and seed. Its `faulty` nodes were down or disconnected at the end. A host's
+*infection* is its first receipt of the multicast.
 """
 
 from collections import defaultdict
@@ -22,7 +26,7 @@ from testbed.simulator.events.unicast_paths import Network
 from topologies.links import impairment_effects
 
 MAX_REPLAYS_PER_CELL = 40
-"""The maximum number of runs that are replayed for fault cell."""
+"""The maximum number of runs that are replayed for each cell."""
 _SUPPORTED_SETTINGS = (
     *EFFORT,
     *WINDOW,
@@ -34,13 +38,15 @@ _SUPPORTED_SETTINGS = (
     "congestion_control",
     "clock",
 )
-"""The settings of `[run]` that a replay reproduces, or that do not change the course of a run."""
+"""The settings of `[run]` that a replay reproduces, or that do not change the course of a run. The
+`EFFORT` settings say how much is measured, and the `WINDOW` settings say how long a run is
+observed."""
 
 
 def add_replay_columns(
     runs: pd.DataFrame, replicates: Sequence[Replicate], events: pd.DataFrame
 ) -> pd.DataFrame:
-    """Returns the table `runs` with two more columns: how fault run compares with its replay
+    """Returns the table `runs` with two more columns: how each run compares with its replay
     (`replay`), and the replay's rounds to the last infection (`replay_rounds`)."""
     replicate_by_run = {replicate.order.run: replicate for replicate in replicates}
     events_by_run = events.groupby("run")
@@ -65,8 +71,8 @@ def _is_replayable(cell: Cell, network: Network) -> bool:
     has_only_loss = impairment_effects.make_support_test(*impairment_effects.LOSS, "corrupt_ratio")
     return (
         cell.protocol_source in twins.PROTOCOLS
-        and cell.timing == "free"
-        and run.payload_bytes <= MAX_SMALL
+        and cell.timing == "free"  # each host has its own periodic timer
+        and run.payload_bytes <= MAX_SMALL  # the payload fits in one datagram
         and all(info.name in _SUPPORTED_SETTINGS for info in run._changed())
         and all(map(has_only_loss, network.graph.impairments()))
         and all(fault.kind == "kill" and 0 in (fault.at_s, fault.at_round) for fault in cell.faults)
@@ -106,6 +112,7 @@ def _compare_with_replay(
         has_extra_infection = any(
             times[host] <= last_ns for host in times.keys() - emulated_times_ns
         )
+        # `SAME_ROUNDS` is the tolerance for equal times, as a fraction of a round.
         return not has_extra_infection and bool(max_difference_ns <= twins.SAME_ROUNDS * round_ns)
 
     replayed = replay_infections(lateness=False)
@@ -118,7 +125,7 @@ def _compare_with_replay(
 
 
 def _make_recording(events: pd.DataFrame, dead: list[int], last_ns: int) -> Recording:
-    """Extracts what a replay needs: when fault datagram arrived, and how late fault round began.
+    """Extracts what a replay needs: when each datagram arrived, and how late each round began.
     Sends after `last_ns` are left out, because their receivers may have stopped."""
     sent: dict[Datagram, list[int]] = defaultdict(list)
     received: dict[Datagram, list[int]] = defaultdict(list)
@@ -128,7 +135,7 @@ def _make_recording(events: pd.DataFrame, dead: list[int], last_ns: int) -> Reco
     for event, time_ns, host, peer, kind, round_number, value in zip(
         *(events[name].tolist() for name in columns), strict=True
     ):
-        if event == "tick":
+        if event == "tick":  # the start of a round, whose value is the timer's lateness
             late_ns[host, round_number] = value
         elif event == "send":
             sent[host, peer, kind, round_number].append(time_ns)
@@ -143,7 +150,7 @@ def _make_recording(events: pd.DataFrame, dead: list[int], last_ns: int) -> Reco
 
 
 def _match_receipts_to_sends(sent_ns: list[int], received_ns: list[int]) -> list[int | None]:
-    """Returns the time at which fault of several equal datagrams was received; None if it was lost.
+    """Returns the time at which each of several equal datagrams was received; None if it was lost.
     Each receipt is paired with the nearest unpaired send."""
     arrivals_ns: list[int | None] = [None] * len(sent_ns)
     for time_ns in received_ns[: len(sent_ns)]:

@@ -10,6 +10,11 @@ In real time, the retry depends on the cell:
   drivers per core. If the machine paused only once, the next cell returns to the earlier rate.
 - External programs set their own sending rate, so they are retried with fewer concurrent runs.
 - For streams with a fixed round length, only the late batches are repeated.
+
+A run is *late* if its agents fell behind their schedule. A `Replicate` is the record of one run.
+Its `order` is the start command for the agents, and its `reasons` say why it is void. A *stream* is
+a run with a series of multicasts, and a *batch* is a group of runs that start together.
+`progress.judged` reports how many runs have finished, and how many of them are void.
 """
 
 from collections.abc import Iterator, Sequence
@@ -35,7 +40,8 @@ from testbed.runner.emulation.tables import EmulationTables
 from testbed.runner.emulation.workloads import Workloads
 
 PART_ROUNDS = 5
-"""A saturated cell whose load is constant over time is measured in parts that last about `PART_S`
+"""The runs of a saturated cell, in which all hosts gossip from the start, are divided into parts
+that are repeated separately. If the load is constant over time, the parts last about `PART_S`
 seconds or about this many rounds, whichever is longer."""
 
 MAX_REPEATED_PROGRAM_S = 30.0
@@ -90,6 +96,8 @@ class Retries:
         arrived after it had been counted as lost. The checkpoint of the previous cell has already
         started a new count of losses."""
         session = self._session
+        # `skipping` controls virtual time. Its failure is `OVERTAKEN` if the clock advanced past
+        # the arrival time of a datagram that the kernel had not delivered yet.
         assert session.skipping is not None
         for attempt in range(ATTEMPTS):
             first_index = len(self._tables.replicates)
@@ -123,35 +131,38 @@ class Retries:
             return
         is_steady = saturation.is_steady(cell)  # whether the load is constant over time
         first_concurrency, round_s = 1, cell.run.planned_round_s
-        if not is_steady:  # all its runs have the length that the first part gets
+        if not is_steady:  # the first part then sets the length of all runs
             limited_cell = self._load_controller.limit_rate(cell)
             round_s = self._load_controller.choose_round_s(limited_cell)
             first_concurrency = compute_concurrency(limited_cell, round_s)
-        min_runs, max_periods = saturation.plan_runs(
+        min_runs, max_run_rounds = saturation.plan_runs(
             cell, first_concurrency, in_real_time=True, round_s=round_s
         )
-        rounds_left = min_runs * max_periods
+        rounds_left = min_runs * max_run_rounds
         planned_round_s = estimate_planned_s(self._experiment, cell) / rounds_left
         while rounds_left > 0:
             limited_cell = self._load_controller.limit_rate(cell)
             round_s = self._load_controller.choose_round_s(limited_cell)
             concurrent_runs = compute_concurrency(limited_cell, round_s)
-            runs, periods = min(concurrent_runs, ceil(rounds_left / max_periods)), max_periods
+            runs = min(concurrent_runs, ceil(rounds_left / max_run_rounds))
+            run_rounds = max_run_rounds
             if is_steady and cell.run.repeats == saturation.AUTO_REPEATS:  # runs may be shorter
                 if concurrent_runs > min_runs:
                     runs = min(concurrent_runs, rounds_left)
                 parts_left = ceil(rounds_left / runs / max(PART_S / round_s, PART_ROUNDS))
-                periods = min(max_periods, ceil(rounds_left / runs / parts_left))
-            part = saturation.set_run_plan(cell, runs, periods)
+                run_rounds = min(max_run_rounds, ceil(rounds_left / runs / parts_left))
+            part = saturation.set_run_plan(cell, runs, run_rounds)
             # Each part has its own warm-up, so it may take longer than planned.
-            planned_part_s = planned_round_s * min(runs * periods, rounds_left)
+            planned_part_s = planned_round_s * min(runs * run_rounds, rounds_left)
             self._progress.expect(estimate_planned_s(self._experiment, part) - planned_part_s)
             yield part
-            rounds_left -= runs * periods
+            rounds_left -= runs * run_rounds
 
     def _run_until_on_time(self, cell: Cell) -> None:
         """Runs a whole cell, and repeats it a limited number of times while too many runs are late.
-        A long cell of an external program runs only once."""
+        A long cell of an external program runs only once. `mark_losses` starts a new count of
+        unplanned packet loss, and `discard_losses` drops that count together with the discarded
+        runs."""
         is_too_long_to_repeat = (
             self._session.program is not None and estimate_runs_s(cell) > MAX_REPEATED_PROGRAM_S
         )

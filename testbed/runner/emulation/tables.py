@@ -1,4 +1,9 @@
-"""Collects the results of emulated runs, with the events from the traces of their agents."""
+"""Collects the results of emulated runs, with the events from the traces of their agents.
+
+A *checkpoint* is a file of finished runs, from which an interrupted command can resume. A
+`Replicate` is the record of one run, and its `boot` is the serial number of its network. A *batch*
+is a group of runs whose packets are counted together.
+"""
 
 import itertools
 from collections import Counter
@@ -132,7 +137,9 @@ class EmulationTables(RunTableBuffer):
 
 
 def has_reports(events: pd.DataFrame) -> bool:
-    """Returns whether any host has reported a delivery, or the program only detects failures."""
+    """Returns whether any host has reported a delivery, or the external program is only a failure
+    detector. Runs with the note `UNREPORTED` do not count, because the testbed has added their
+    source's delivery itself."""
     runs_with_deliveries = events["run"][events["event"] == "deliver"]
     is_reported = not runs_with_deliveries.isin(notes.named(events, UNREPORTED)["run"]).all()
     return is_reported or not notes.named(events, ONLY_DETECTS).empty

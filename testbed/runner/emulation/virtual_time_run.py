@@ -2,6 +2,12 @@
 
 The clock advances only on command, and skips idle time. Each decision is taken at the same instant
 as in `testbed.runner.simulation.workloads`, so that emulation and simulation give the same records.
+
+A `Replicate` is the record of one run. Its `order` is the start command for the agents, in which
+`run` is the run's number. Its `reasons` say why the run is void. A run's `Horizon` decides when it
+ends: the multicast is first `SPREADING`, and then the run is `LINGERING` for a few rounds after the
+last delivery. A run is *quiet* if no datagram is in flight, and no node will send one. It waits for
+that if `order.until_quiet` is set.
 """
 
 from math import inf
@@ -70,6 +76,8 @@ class VirtualTimeRun:
         if replicate.order.until_quiet and self._advance_clock(horizon.next_ns, "quiet"):
             replicate.note_quiet(self._clock.last_message_ns)
         replicate.stop_ns = self._clock.now_ns
+        # Record the failed nodes. For a single multicast, these are all but the *correct* nodes,
+        # which are up and connected to the source.
         replicate.faulty = self._fault_injector.faulty
         if not self._is_stream:
             correct = self._fault_injector.state.correct(self._source)
@@ -105,6 +113,9 @@ class VirtualTimeRun:
         while not self._replicate.reasons:
             due_ns = min(self._find_next_fault_ns(), self._meter.due_ns)
             awaited = self._find_awaited_nodes(goal)
+            # `before` stops ahead of the events at the target time, so that the fault or reading
+            # comes first. `continues` keeps the previous command's limit on packets in flight.
+            # `pauses` also stops at each new infection, which may trigger a fault.
             skip = Skip(
                 int(min(due_ns, until_ns)),
                 before=due_ns <= until_ns,
@@ -179,10 +190,11 @@ class VirtualTimeRun:
             self._done_nodes |= nodes
             self._ever_done_nodes |= nodes
             node_count, seconds = replicate.cell.nodes, self._fault_injector.seconds()
+            # Some faults are triggered when a given fraction of the nodes has the multicast.
             self._fault_injector.playback.reached(len(self._ever_done_nodes) / node_count, seconds)
             rounds = seconds / replicate.order.round_s
             self._progress.reached(replicate.order.run, len(self._done_nodes), node_count, rounds)
-        if self._progress.wants_core():
+        if self._progress.wants_core():  # the live display shows the core's load
             _, counts = session.sample_core()
             self._progress.report_core_packets(sum(count.packets for count in counts))
         replicate.reasons += session.deaths()

@@ -2,6 +2,10 @@
 
 A run directory keeps such copies in its folder `sources`. In stored arguments, a placeholder stands
 for the path of that folder, so that a result can be moved.
+
+A *repeat* is a command with the same arguments and seed as a stored result. An *extension*
+(`--extend`) adds runs to a stored result. `stored.locate` replaces the placeholder with the chosen
+folder.
 """
 
 import json
@@ -17,7 +21,7 @@ from testbed.runner.stored.repetition import Arguments
 from testbed.runner.stored.stored_result import StoredResult, map_path_arguments, open_stored_result
 
 _COPY = re.compile(rf"""([^"'=:,\[]*)/{FOLDER}/""")
-"""The path of a copy within an argument. Its group is the run directory."""
+"""The path of a copy within an argument. The capture group is the run directory."""
 
 
 class Inputs(NamedTuple):
@@ -38,36 +42,39 @@ def choose_inputs(
 ) -> Inputs:
     """Chooses between the user's files and a stored result's copies, for `run` or `simulate`.
 
-    Most commands have nothing to do with a stored result, and keep their arguments. A repeat gets
-    the checked files of its result. Any other command that names copies uses them without checks.
+    Most commands have nothing to do with a stored result, and keep their arguments. A repeat uses
+    files whose checksums match those of its result. Any other command that names copies uses them
+    without that check.
     """
-    stored, as_stored = find_copies(arguments, seed, results)
-    uses_only_copies = not names_other_files(as_stored)
+    stored, portable_arguments = find_copies(arguments, seed, results)
+    uses_only_copies = not names_other_files(portable_arguments)
     if stored is None:
         return Inputs(arguments, "", None, uses_only_copies)
-    if not is_extension and is_repeat(stored, as_stored, seed):
+    if not is_extension and is_repeat(stored, portable_arguments, seed):
         stored.choose_files(results)
-        return Inputs(stored.locate(as_stored), stored.working_directory, stored, uses_only_copies)
+        return Inputs(
+            stored.locate(portable_arguments), stored.working_directory, stored, uses_only_copies
+        )
     stored.use_copies(results)
-    if not is_extension and names_copies(as_stored):
+    if not is_extension and names_copies(portable_arguments):
         stored.warn_of_incomplete_folder()
     folder = stored.working_directory if uses_only_copies else ""
-    return Inputs(stored.locate(as_stored), folder, None, uses_only_copies)
+    return Inputs(stored.locate(portable_arguments), folder, None, uses_only_copies)
 
 
 def choose_series_inputs(arguments: Arguments, results: Path) -> tuple[Arguments, Path, str]:
     """Checks and locates the stored copies of user files that a sweep or a validation names.
     Returns its arguments, results folder and working directory ("" for the current one)."""
-    stored, as_stored = find_copies(arguments, None, results)
-    if not (stored and names_copies(as_stored)):
+    stored, portable_arguments = find_copies(arguments, None, results)
+    if not (stored and names_copies(portable_arguments)):
         return arguments, results, ""
     stored.check_files()
-    if names_other_files(as_stored):
+    if names_other_files(portable_arguments):
         return arguments, results, ""
     stored.use_copies(results)
     stored.warn_of_incomplete_folder()
     folder = stored.working_directory
-    return stored.locate(as_stored), results.absolute() if folder else results, folder
+    return stored.locate(portable_arguments), results.absolute() if folder else results, folder
 
 
 def find_copies(
@@ -80,26 +87,26 @@ def find_copies(
     """
     paths = [match[1] for word in list_path_arguments(arguments) for match in _COPY.finditer(word)]
     for path in (*paths, "."):
-        as_stored = map_path_arguments(lambda w: _insert_placeholder(w, path), arguments)  # noqa: B023
+        portable_arguments = map_path_arguments(lambda w: _insert_placeholder(w, path), arguments)  # noqa: B023
         if stored := open_stored_result(Path(path).expanduser()):
-            return stored, as_stored
+            return stored, portable_arguments
     if "." not in paths or seed is None or os.path.isdir(FOLDER):
         return None, arguments
     nearby = (*Path().glob(f"*/{FOLDER}"), *results.glob(f"*/[0-9]*-{seed}/{FOLDER}"))
     found = filter(None, (open_stored_result(copies.parent) for copies in sorted(nearby)))
-    matches = [each for each in found if is_repeat(each, as_stored, seed)]
+    matches = [each for each in found if is_repeat(each, portable_arguments, seed)]
     if len({json.dumps(each.manifest["sources"], sort_keys=True) for each in matches}) != 1:
         raise UsageError(f"./{FOLDER}: no such folder; run this command inside its run directory")
-    return matches[0], as_stored
+    return matches[0], portable_arguments
 
 
 def is_repeat(stored: StoredResult, arguments: Arguments, seed: int | None) -> bool:
     """Returns whether a command has the same arguments and seed as the stored result's first
     command, apart from metrics and claims. Paths of stored copies must already be placeholders."""
     first = stored.manifest.get("arguments", [{}])[0]
-    same_words = list_path_arguments(first) == list_path_arguments(arguments)
+    same_path_arguments = list_path_arguments(first) == list_path_arguments(arguments)
     same_options = all(first.get(key) == arguments.get(key) for key in ("variant", "repeats"))
-    return same_words and same_options and stored.manifest.get("seed") == seed
+    return same_path_arguments and same_options and stored.manifest.get("seed") == seed
 
 
 def names_copies(arguments: Arguments) -> bool:
@@ -121,9 +128,11 @@ def names_other_files(arguments: Arguments) -> bool:
 def list_path_arguments(arguments: Arguments) -> list[str]:
     """Returns the arguments that may contain paths."""
     lists = (arguments.get(key, ()) for key in ("protocols", "settings"))
+    # "stand_ins" maps each built-in protocol of a validation to the user's replacement.
     return [arguments.get("name") or "", *chain(*lists, arguments.get("stand_ins", {}).values())]
 
 
 def _insert_placeholder(word: str, run_dir: str) -> str:
+    # A path begins after "protocol." or "topology." in a key, or where no other path continues.
     start = r"(?:(?<=^protocol\.)|(?<=^topology\.)|(?<![\w./]))"
     return re.sub(f"{start}{re.escape(run_dir)}/{FOLDER}/", f"{PLACEHOLDER}/", word)

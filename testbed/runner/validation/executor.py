@@ -1,8 +1,11 @@
 """Runs the steps of a validation's plan, and evaluates each family of claims as its runs finish.
 
 A *step* is one experiment, emulated or simulated. A *family* is a group of claims that share one
-error rate. A *look* is an interim analysis of a family, after which runs may be added. The
-package's docstring explains which steps run in parallel.
+error rate. A *look* is an interim analysis of a family, after which runs may be added. A step's
+`look` is the number of the analysis that needs it, from 0. Some claims also use *samples*, which
+are results of a round-based model instead of runs. The resume log records the finished steps, so
+that an interrupted validation can continue. The package's docstring explains which steps run in
+parallel.
 """
 
 import sys
@@ -99,15 +102,16 @@ class PlanExecutor:
             self._queue.begin(tasks)
         self._collect_queued_steps(steps)
         self.simulate({}, steps)
-        left = self.select_unfinished(steps)
+        unfinished = self.select_unfinished(steps)
         if self.cluster is not None:
-            self._run_on_cluster(left, self.cluster)
+            self._run_on_cluster(unfinished, self.cluster)
             return
-        if left:
+        if unfinished:
             self._queue.wait_until_idle()  # its work would make real-time runs late
-        light = [step for step in left if step.light]
+        # A `light` step is a small experiment whose hosts are mostly idle.
+        light = [step for step in unfinished if step.light]
         late = self._run_in_parallel(light) if light[1:] else {}
-        for step in self.select_unfinished(left):
+        for step in self.select_unfinished(unfinished):
             self._emulate_step(step, late.get(step.name))
 
     def can_share_cpus(self, step: Step) -> bool:
@@ -134,8 +138,8 @@ class PlanExecutor:
         tasks |= {name: partial(self._draw_samples, draw) for name, draw in samples.items()}
         order = []
         for claim in (claim for family in plan.looks for claim in plan.claims_of(family)):
-            own = plan.steps_of(claim_registry.load(claim).CLAIM.experiments, 0)
-            order += [*(step.name for step in own), claim]
+            claim_steps = plan.steps_of(claim_registry.load(claim).CLAIM.experiments, 0)
+            order += [*(step.name for step in claim_steps), claim]
         self.progress.expect(sum(step.expected_s for step in steps if step.simulated))
         self.progress.expect(judging.estimate_sampling_s(plan) * len(samples))
         self._queue.begin({name: tasks[name] for name in [*order, *tasks] if name in tasks})
@@ -157,7 +161,8 @@ class PlanExecutor:
     def _collect_queued_steps(self, steps: Sequence[Step]) -> None:
         """Waits for the steps that are in the queue."""
         for step in self.select_unfinished([step for step in steps if step.name in self._queue]):
-            # The summaries are cached. At the end, computing them would leave other cores idle.
+            # Compute and cache the summaries while the workers are busy. Computing them at the end
+            # would leave the other cores idle.
             for tables in self._loaded_tables.values():
                 cell_summary.summarize_cells(tables)
             finished = self._queue.results([step.name])[step.name]
@@ -232,16 +237,16 @@ class PlanExecutor:
         family = Family(name, plan.claims_of(name)[:1], self.resume_log.seed)
         steps = plan.steps_of(family.experiments, 0)
         others = [step for step in self.select_unfinished(plan.steps) if step not in steps]
-        own = [step.name for step in steps if step.name in family.experiments]
-        if len(own) != 1 or all(step.simulated for step in others):
+        step_names = [step.name for step in steps if step.name in family.experiments]
+        if len(step_names) != 1 or all(step.simulated for step in others):
             return {}
-        if own[0] in self._queue:
+        if step_names[0] in self._queue:
             fast_imports.import_matplotlib()
         self.run_steps(steps)
         family.sampled = self._collect_samples(family, drawn)
         if self._evaluate_family(family, steps, plan.levels(name)[0]):
-            run_dir = self.resume_log.run_dirs[own[0]]
-            draw_plot(family, self._loaded_tables[own[0]], run_dir, self.progress)
+            run_dir = self.resume_log.run_dirs[step_names[0]]
+            draw_plot(family, self._loaded_tables[step_names[0]], run_dir, self.progress)
         return family.sampled
 
     def _collect_samples(
@@ -265,9 +270,15 @@ class PlanExecutor:
     def add_runs_until_decided(self, family: Family) -> None:
         """Adds runs and evaluates a family again, at each interim analysis after the first, while
         more runs or samples may decide a claim."""
-        own = self.plan.with_baselines(family.experiments)
-        steps = [step for step in self.plan.steps if step.experiment.name in own and not step.look]
+        experiment_names = self.plan.with_baselines(family.experiments)
+        steps = [
+            step
+            for step in self.plan.steps
+            if step.experiment.name in experiment_names and not step.look
+        ]
         for look, level in enumerate(self.plan.levels(family.name)[1:], 1):
+            # `rerun` has the experiments that need more runs, each with its largest size that does.
+            # `resample` has the claims that need more samples of a model.
             if not (family.rerun or family.resample):
                 return
             more = self.plan.steps_of(family.rerun, look, max_nodes=family.rerun)
@@ -278,8 +289,8 @@ class PlanExecutor:
             self._evaluate_family(family, steps, level)
 
     def _evaluate_family(self, family: Family, steps: Sequence[Step], level: float) -> bool:
-        """Evaluates a family on the runs of these steps, and prints early verdicts. Returns whether
-        a claim was decided."""
+        """Evaluates a family on the runs of these steps, at the significance `level` of this
+        interim analysis, and prints early verdicts. Returns whether a claim was decided."""
         tables = self.tables([step.name for step in steps])
         self.progress.note("evaluating claims")
         decided = family.look([*tables.values()], self.plan, level)
@@ -292,8 +303,8 @@ class PlanExecutor:
         """Returns a task for each simulated step that is not finished; by default, of the whole
         plan."""
         steps = self.plan.steps if steps is None else steps
-        left = self.select_unfinished([step for step in steps if step.simulated])
-        return {step.name: partial(self._simulate_step, step, Progress()) for step in left}
+        unfinished = self.select_unfinished([step for step in steps if step.simulated])
+        return {step.name: partial(self._simulate_step, step, Progress()) for step in unfinished}
 
     def simulate(self, done: Mapping[str, Path], steps: Sequence[Step] | None = None) -> None:
         """Runs the unfinished simulated steps on all processors. `done` has the run directories of
@@ -305,14 +316,16 @@ class PlanExecutor:
         for step in self.select_unfinished(steps):
             if step.name in done:
                 self.resume_log.add(step.name, done[step.name])
-        if left := sorted(self.select_unfinished(steps), key=lambda step: -step.expected_s):
-            self.progress.expect(sum(step.expected_s for step in left))
-            tasks = {step.name: partial(self._run_step_in_worker, step) for step in left}
+        if unfinished := sorted(self.select_unfinished(steps), key=lambda step: -step.expected_s):
+            self.progress.expect(sum(step.expected_s for step in unfinished))
+            tasks = {step.name: partial(self._run_step_in_worker, step) for step in unfinished}
             self._queue.begin(tasks, machine.count_processors())
-            self._collect_queued_steps(left)
+            self._collect_queued_steps(unfinished)
 
     def _simulate_step(self, step: Step, progress: Progress) -> Path:
-        # Only a comparison of records gets the seeds of the emulated runs, and needs the events.
+        # The experiment `TWINS_SKIP` checks that emulation in virtual time and simulation record
+        # the same events. Only it reuses the seeds of the emulated runs. It also keeps its events,
+        # whereas a `thin` step stores only metrics.
         compares_records, seed = step.experiment.name == TWINS_SKIP, self._derive_seed(step)
         return simulation.simulate(
             step.experiment,

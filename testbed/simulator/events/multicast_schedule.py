@@ -7,8 +7,9 @@ from agents.api import NodeId
 
 
 class MulticastSchedule:
-    """The multicasts of one run. The arguments are those of `Simulation`, and times are nanoseconds
-    since the start of the run."""
+    """The multicasts of one run. Each source sends `messages` multicasts, `interval_s` apart,
+    beginning after `warm_up_s`. `payloads` names the kind of content. Times are nanoseconds since
+    the start of the run."""
 
     def __init__(
         self,

@@ -1,6 +1,7 @@
 """Creates the nodes of a simulated run, each with its protocol object, random numbers and clock.
 
-A node gets the same view and seeds as in `agents.runtime.protocol_run`.
+A node gets the same seeds and `View` (its knowledge of the other nodes) as an emulated agent gets
+in `agents.runtime.protocol_run`.
 """
 
 from collections.abc import Mapping
@@ -40,8 +41,9 @@ class NodeFactory:
         messages_take_time: bool,
     ) -> None:
         """Raises `OptionError` if the protocol rejects the options. `overlay` is the text of an
-        edge list, or "". With `verifies_deliveries`, a node may deliver only the payloads that it
-        has received. `messages_take_time` is false if every message arrives at once."""
+        edge list that defines each node's neighbours, or "". With `verifies_deliveries`, a node may
+        deliver only the payloads that it has received. `messages_take_time` is false if every
+        message arrives at once."""
         self._options = make(plugin.protocol.Options, options)
         plugin.protocol.check(self._options, network.nodes)
         self._network = network
@@ -77,14 +79,20 @@ class NodeFactory:
         targets_random = derive(seed, me, "targets" + seed_suffix)
         protocol = self._protocol_class(view, self._options, targets_random)
         phase_random = _UNUSED_RANDOM
+        # Only these modes start rounds at random times: with a random phase, or at exponential
+        # intervals.
         if self._timing_mode in ("free", "poisson"):
             phase_random = derive(seed, me, "phase" + seed_suffix)
         timing = Timing(self._timing_mode, self._round_s, phase_random)
+        # The second argument is the offset of the node's row in the flat table of network paths.
         node = SimulatedNode(me, network.graph.sender_group[me] * network.columns, protocol, timing)
-        node.life = restarts
+        node.life = restarts  # the number of its earlier starts
+        # `Receipts` checks that the node delivers only payloads that it has received.
         node.receipts = Receipts(
             self._protocol_class, me, self._fixed_payload_parts, self._payloads_to_verify
         )
+        # With synchronous rounds, a protocol without timers sees a clock that advances only once
+        # per round. The wrapper hides the time that passes in between.
         if self._messages_take_time and timing.stands_still(protocol):
             node.protocol = cast(Protocol, SynchronousWrapper(protocol, timing))
         if me in self._clock_offsets_s:

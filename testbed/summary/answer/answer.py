@@ -1,4 +1,9 @@
-"""The record of a result's tables and sentences, from which the screen, pages and JSON are made."""
+"""The record of a result's tables and sentences, from which the screen, pages and JSON are made.
+
+The *headline* is the whole result in prose, as JSON and the Python API return it. A *measure* is a
+metric that has a column in the results table. A table's `lines` are its comparisons between cells,
+and an *effect* is the change of one measure in one comparison. *Pages* are the HTML reports.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -33,13 +38,14 @@ class Answer:
     statements: list[Note] = field(default_factory=list)
     """The sentences on single cells and on thresholds, which precede the comparisons."""
     tables: list[AnnotatedTable] = field(default_factory=list)
-    """One for each kind of run with several cells. Only live gossip has several kinds."""
+    """One table for each kind of run, such as single multicasts or saturated runs, that has several
+    cells. Only a script or the prompt can save several kinds in one result."""
     caveats: list[Note] = field(default_factory=list)
     """The notes that qualify the headline's comparisons, such as those on faults."""
     footnotes: list[Note] = field(default_factory=list)
     """The caveats of the kinds of run that have no table."""
     single_cells: list[AnnotatedTable] = field(default_factory=list)
-    """The tables that have one row. Only files show them."""
+    """The tables that have one row. They appear in exported files, but not on the screen."""
     remarks: list[str] = field(default_factory=list)
     """Complete sentences on the runs, which follow all tables."""
     rows: list[Row] = field(default_factory=list)
@@ -108,7 +114,8 @@ class Answer:
     @property
     def effects(self) -> list[dict[str, Any]]:
         """A record for each measure of each comparison. The default measures come first, and the
-        user's chosen metrics add to them. These may have another baseline."""
+        user's chosen metrics add to them. The chosen metrics may be compared with a different
+        baseline cell."""
         identify = itemgetter("metric", "measure", "setting", "name", "comparison", "conditions")
         records: list[dict[str, Any]] = []
         for table in self.tables:

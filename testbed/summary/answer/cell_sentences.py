@@ -1,4 +1,12 @@
-"""Writes the sentences on single cells of a table: their results, missed hosts and thresholds."""
+"""Writes the sentences on single cells of a table: their results, missed hosts and thresholds.
+
+A *row* has the summary statistics of one cell. A *measure* is a metric that has a column. A table's
+`lines` are its comparisons between cells, with one *effect* per measure. Its `failed` cells missed
+hosts, its `grid` names the cells by their settings, and `swept` lists the settings that a sweep
+varied. `shown` has the main metrics of the table. Its `topic` says what the runs measure, such as a
+`SINGLE` multicast, a `STREAM` of multicasts, or the agreement of `REPLICAS`. `shown.share(row)` is
+the fraction of success, such as the fraction of hosts reached.
+"""
 
 from collections.abc import Iterator, Sequence
 
@@ -20,13 +28,18 @@ from testbed.summary.notes import Note
 from testbed.verdicts.verdict import REFUTED, Verdict
 
 
-def describe_results(table: Table, alone: Sequence[TableCell]) -> tuple[list[Note], list[Note]]:
-    """Returns two lists: sentences on the cells that missed hosts and on the cells in `alone`,
-    and the sentences among them that must also appear below the table."""
+def describe_results(
+    table: Table, single_cells: Sequence[TableCell]
+) -> tuple[list[Note], list[Note]]:
+    """Returns two lists: sentences on the cells that missed hosts and on the cells in
+    `single_cells`, and the sentences among them that must also appear below the table."""
     results = [*_describe_failures(table, with_costs=not table.lines)]
-    results += (Note(_describe_cell(table, cell)) for cell in alone)
-    # No column says that a detector ignored a pause, or why nothing can be compared.
-    below = [Note(_describe_cell(table, cell)) for cell in alone if cell_row.is_detector(cell.row)]
+    results += (Note(_describe_cell(table, cell)) for cell in single_cells)
+    # These sentences are repeated below the table, because no column says that a failure detector
+    # did not report a paused host, or why nothing can be compared.
+    below = [
+        Note(_describe_cell(table, cell)) for cell in single_cells if cell_row.is_detector(cell.row)
+    ]
     if not (results or table.lines):
         note = Note(_describe_protocols_and_sizes(table))
         results, below = [note], [note]
@@ -36,9 +49,9 @@ def describe_results(table: Table, alone: Sequence[TableCell]) -> tuple[list[Not
 
 
 def choose_cells_to_describe(table: Table) -> list[TableCell]:
-    """Returns the successful cells that get a sentence of their own. There are none if more
-    than two succeeded, if a comparison covers the first measure, or if faults distort the
-    cells."""
+    """Returns the successful cells that get a sentence of their own. There are none if more than
+    two succeeded, if a comparison covers the first measure, or if faults affected the cells
+    unequally."""
     cells = [cell for cell in table.cells if cell not in table.failed]
     if len(cells) > 2 or any(line.effects[0].cells for line in table.lines):
         return []
@@ -46,7 +59,8 @@ def choose_cells_to_describe(table: Table) -> list[TableCell]:
     if comparability.faults_distort(rows, table.shown):
         return []
     stated = {cell for line in table.main_lines for cell in line.effects[0].shown}
-    # Only its own sentence says that a detector ignored a pause, which may be right.
+    # A failure detector always gets a sentence. Nothing else says that it did not report a paused
+    # host as failed, which may be the correct behaviour.
     return [cell for cell in cells if cell not in stated or cell_row.is_detector(cell.row)]
 
 
@@ -75,8 +89,8 @@ def prefix_conditions(
 
 
 def _describe_conditions(table: Table, cells: Sequence[TableCell], needs_size: bool = True) -> str:
-    """Returns the conditions of the cells in words. A load means nothing without the size, so
-    that is named even if all rows share it."""
+    """Returns the conditions of the cells in words. A load cannot be interpreted without the number
+    of hosts, so a table without a latency names that number even if all rows share it."""
     needs_size &= len({row["nodes"] for row in table.rows}) > 1 or not table.shown.time
     return table.grid.conditions(cells, with_size=needs_size)
 
@@ -143,8 +157,9 @@ def _describe_missed_pattern(table: Table, cell: TableCell) -> str:
 
 
 def describe_broken_bounds(table: Table, bounds: Sequence[Verdict]) -> Iterator[str]:
-    """Yields sentences that say which cells exceeded each threshold, or how the only cell did. The
-    stored verdicts `bounds` overrule the verdicts in the rows."""
+    """Yields sentences that say which cells exceeded each threshold, or how the only cell did.
+    `bounds` are the stored verdicts on the thresholds, whose `part` is the threshold's name. They
+    take precedence over the verdicts in the rows."""
     refuted = {each.part: each.refutation for each in bounds if each.verdict == REFUTED}
     if bounds and len(table.grid.cells) == 1 and not table.swept:
         for part, refutation in (

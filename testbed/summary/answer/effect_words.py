@@ -1,4 +1,11 @@
-"""Formats the comparisons of cells: as table entries, as sentences, and as records for JSON."""
+"""Formats the comparisons of cells: as table entries, as sentences, and as records for JSON.
+
+A `line` is one comparison: of a protocol across the values of a setting (its `axis`), or of two
+protocols. A *measure* is a metric that has a column in the results table, and `COVERAGE` is the
+measure of how many hosts were reached. An `effect` is the change of one measure in one comparison.
+Its `shape` is a growth rate or the position of a peak or dip, or else the reason why there is no
+test. Its `part` names the range of the setting that it covers, if that is not the whole range.
+"""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -56,7 +63,7 @@ FIELDS = (
     ),
     *("first", "second", "ratio", "ratio_low", "ratio_high", "level", "verdict", "text"),
 )
-"""The keys of a record, so that a DataFrame without rows has its columns."""
+"""The keys of a record, which give an empty DataFrame its columns."""
 
 
 def format_entry(line: CellComparison, effect: MeasureEffect) -> tuple[str, str]:
@@ -72,6 +79,7 @@ def format_factor(line: CellComparison, index: int, *, interval: bool = False) -
     appends the confidence interval to a ratio."""
     effect, rows = line.effects[index], [line.cells[0].row, line.cells[-1].row]
     measure, is_significant = effect.measure, effect.result == SIGNIFICANT
+    # `obstacle` returns the reason why a row has no mean, if there is one.
     lacks_mean = any(measure.obstacle(row) or measure.is_lower_bound(row) for row in rows)
     is_biased = any(measure.is_biased(cell.row) for cell in line.cells)
     if lacks_mean or is_biased or effect.shape == NOT_COMPARABLE:
@@ -127,14 +135,19 @@ def describe_comparison(line: CellComparison) -> str:
 
 
 def _format_means(line: CellComparison, effect: MeasureEffect, against: str, *, unit: bool) -> str:
-    rows, joint = [cell.row for cell in effect.with_ends or effect.shown], " to "
+    """Returns the compared means as text. `against` separates those of two protocols, and `unit`
+    appends the unit."""
+    # If the effect covers only part of the range, `with_ends` also has the range's first and last
+    # cell.
+    rows, separator = [cell.row for cell in effect.with_ends or effect.shown], " to "
     if not rows:
         return ""
     if line.axis == BY_PROTOCOL:
-        rows, joint = rows[::-1], against
+        rows, separator = rows[::-1], against
     elif effect.is_constant:
         rows = rows[:1]
-    return effect.measure.amounts(rows, joint, unit=unit, apart=effect.result == SIGNIFICANT)
+    # With `apart`, means that would look equal get more digits.
+    return effect.measure.amounts(rows, separator, unit=unit, apart=effect.result == SIGNIFICANT)
 
 
 def list_records(line: CellComparison) -> Iterator[dict[str, Any]]:
@@ -151,7 +164,8 @@ def list_records(line: CellComparison) -> Iterator[dict[str, Any]]:
             "conditions": line.conditions,
             "measure": effect.measure.kind,
             "metric": figure.metric,
-            "unit": effect.measure.head,
+            "unit": effect.measure.head,  # the column heading
+            # For a cost that is not a total, this says when the count ended.
             "counted": figure.counted([cell.row for cell in cells]),
             "cells": [cell.row.get("cell") for cell in cells],
             "trials": [cell.row["trial"] for cell in cells if "trial" in cell.row],
@@ -175,7 +189,8 @@ def _describe_change(effect: MeasureEffect, *, between_protocols: bool) -> str:
 
 
 def describe_omitted_lines(table: Table) -> str:
-    """A sentence on the lines that are not among the `main_lines`; "" if there are none."""
+    """Returns a sentence that counts the comparisons which the summary omits, because they are not
+    among the `main_lines`; "" if there are none."""
     count = len(table.lines) - len(table.main_lines)
     noun = "comparisons" if count > 1 else "comparison"
     return f"the HTML report lists {count:,} more {noun}" if count else ""

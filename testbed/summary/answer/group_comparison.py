@@ -1,4 +1,9 @@
-"""Describes the differences between two groups of runs, for `testbed compare`."""
+"""Describes the differences between two groups of runs, for `testbed compare`.
+
+A group is a stored result, or some of its cells. Cells of the two groups are *paired* if their
+other settings match. An `Answer` is a results table with its sentences, and its *headline* is the
+same result in prose.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -35,9 +40,10 @@ class Comparison:
     omissions: tuple[str, ...]
     """Sentences on the loads and the chosen metrics that are left out."""
     in_virtual_time: tuple[str, ...]
-    """The groups that ran in virtual time, unless `changed` has the clock."""
+    """The names of the groups that ran in virtual time. It is empty if `changed` already lists the
+    setting `clock`."""
     is_within_run: bool
-    """Whether both groups are of one run directory."""
+    """Whether both groups come from the same run directory."""
     has_chosen_metrics: bool
     """Whether the user has named the metrics. The `rows` then replace the table of the `answer`."""
     has_user_names: bool
@@ -49,7 +55,7 @@ class Comparison:
 
     @property
     def headline(self) -> str:
-        """The effects of the second group against the first, as one text."""
+        """The differences of the second group from the first, in prose."""
         return self.answer.headline
 
     @property
@@ -64,21 +70,21 @@ class Comparison:
         return shared if "protocol" in self.changed else self.changed
 
 
-def describe_groups(found: GroupDifferences) -> Comparison:
+def describe_groups(compared: GroupDifferences) -> Comparison:
     """Adds the sentences to the result of `differences.compare_groups`."""
-    first, second = found.groups
-    pairs, changed, unmatched = found.pairing
-    answer = assembly.make_pair_answer(found.table, has_pairs=bool(pairs))
+    first, second = compared.groups
+    pairs, changed, unmatched = compared.pairing
+    answer = assembly.make_pair_answer(compared.table, has_pairs=bool(pairs))
     if code_change := describe_code_changes([[first.tables], [second.tables]]):
         answer = replace(answer, remarks=[code_change, *answer.remarks])
-    names, side_labels = (first.name, second.name), label_sides(found.groups)
+    names, side_labels = (first.name, second.name), label_sides(compared.groups)
     has_user_names = side_labels == [*names]
     is_within_run = first.cells is not None and first.tables is second.tables
     has_short_names = has_user_names or is_within_run or names == changed.get("protocol")
     labels = names if has_short_names else ("A", "B")
 
     cells, in_virtual_time = [], []
-    for side, group in enumerate(found.groups):
+    for side, group in enumerate(compared.groups):
         conditions = [read_conditions(group.tables)[pair.rows[side]["cell"]] for pair in pairs]
         cells += conditions
         if "clock" not in changed and any(cell.skips_idle_time for cell in conditions):
@@ -90,26 +96,26 @@ def describe_groups(found: GroupDifferences) -> Comparison:
     return Comparison(
         names=names,
         changed=changed,
-        rows=found.rows,
+        rows=compared.rows,
         unmatched_cells=sum(unmatched),
-        infinite_metrics=found.infinite_metrics,
+        infinite_metrics=compared.infinite_metrics,
         answer=answer,
-        thresholds=_summarize_thresholds(found, labels),
+        thresholds=_summarize_thresholds(compared, labels),
         labels=labels,
-        omissions=(*unmeasurable, *found.missing_metrics),
+        omissions=(*unmeasurable, *compared.missing_metrics),
         in_virtual_time=tuple(in_virtual_time),
         is_within_run=is_within_run,
-        has_chosen_metrics=found.has_chosen_metrics,
+        has_chosen_metrics=compared.has_chosen_metrics,
         has_user_names=has_user_names,
         faults=tuple(fault_line.describe_cells(cells)),
         code_change=code_change,
     )
 
 
-def _summarize_thresholds(found: GroupDifferences, labels: Sequence[str]) -> Answer:
+def _summarize_thresholds(compared: GroupDifferences, labels: Sequence[str]) -> Answer:
     summaries = []
-    for side, (rows, verdicts) in enumerate(found.thresholds):
-        scope = " (compared configurations only)" if found.pairing.unmatched[side] else ""
+    for side, (rows, verdicts) in enumerate(compared.thresholds):
+        scope = " (compared configurations only)" if compared.pairing.unmatched[side] else ""
         for summary in bound_claims.summarize_bounds(rows, verdicts):
             summaries.append(summary._replace(title=f"for {labels[side]}{scope}: {summary.title}"))
     return Answer(bounds=summaries)

@@ -1,5 +1,12 @@
 """Writes sentences on single metrics: those that the user chose, and times and loads that need a
-warning or an explanation."""
+warning or an explanation.
+
+A *row* has the summary statistics of one cell. A `Figure` is a metric with its display format, and
+a `Measure` is a figure that has a column in the results table. `measure.obstacle(row)` is the
+reason why a row has no mean, and `measure.applies(row)` says whether its mean may be tested.
+`COVERAGE` is the measure of how many hosts were reached. A *program* is an external executable that
+runs in place of a protocol.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -42,11 +49,13 @@ def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
         ):
             mean = measure.figure.mean(row)
             number, interval = result_words.format_with_interval(mean)
+            # This prefix marks a lower bound. `omits_delay` means that virtual time ignored the
+            # links' rates.
             above = "at least " if equal_terms.omits_delay(name, row) else ">"
             amount = measure.amounts([row], above=above)
             if interval:
                 amount = amount.replace(figures.number(mean.value), number, 1) + interval
-            amount = f"about {amount}" if mean.is_rough else amount
+            amount = f"about {amount}" if mean.is_rough else amount  # too few runs for an interval
             omission = describe_omission(measure, row)
             subject = f"{name} of all deliveries" if name in PERCENTILES else f"the mean of {name}"
             yield f"{subject} was {amount}" + (f", which {omission}" if omission else "")
@@ -70,8 +79,8 @@ def describe_missing(rows: Sequence[Row], chosen: Sequence[Measure]) -> Iterator
         name for name in list_chosen_metrics(rows) if name not in list_available_metrics(rows)
     ]
     if lacking := [n for n in lacking if not any(equal_terms.is_unmeasurable(n, r) for r in rows)]:
-        for alike in group_by(lacking, lambda name: name_required_runs(name, rows)):
-            yield describe_lacking_metrics(alike, rows)
+        for similar_metrics in group_by(lacking, lambda name: name_required_runs(name, rows)):
+            yield describe_lacking_metrics(similar_metrics, rows)
     for measure in (each for each in chosen if each.figure.metric in list_chosen_metrics(rows)):
         if all(reasons := dict.fromkeys(map(measure.obstacle, rows))):
             name = measure.figure.metric
@@ -80,8 +89,10 @@ def describe_missing(rows: Sequence[Row], chosen: Sequence[Measure]) -> Iterator
 
 
 def list_time_warnings(rows: Sequence[Row], shown: Iterable[Figure]) -> Iterator[str]:
-    """Yields a warning for each program whose `shown` figures or bounds may be late because of
-    polling, and one if ignored rates make a shown time a lower bound."""
+    """Yields a warning for each program whose times may be too long, because the testbed polls its
+    hosts every `ask_s` seconds. This concerns the `shown` metrics and those that the user has set
+    thresholds on. Also yields a warning if a shown time is a lower bound, because virtual time
+    ignored the links' rates."""
     metrics = {figure.metric for figure in shown}
     if any(equal_terms.omits_delay(metric, row) for metric in metrics for row in rows):
         yield (
@@ -106,20 +117,22 @@ def explain_busiest_router(rows: Sequence[Row]) -> list[str]:
     if it is not shown."""
     if not (needs_busiest_router(rows) and choose_busiest_load(rows)):
         return []
-    device = figures.device(rows)
+    device = figures.device(rows)  # "router" or "switch"
     reason = "there is no core"
     if any("core_routers" in row for row in rows):
         reason += " in some cells"
     if choose_load_between_groups(rows):
         reason += ", so the load is counted between the top-level groups"
     if busier := [*dict.fromkeys(filter(None, map(get_busier_router, rows)))]:
-        cause, own = "the chosen core may be wrong", rows
+        cause, affected_rows = "the chosen core may be wrong", rows
         avoiding = sorted({row["protocol"] for row in rows if get_busier_router(row)})
+        # `SPARE_CORE` lists the protocols that avoid any core by design, so a busier router does
+        # not suggest that the wrong core was chosen.
         if {*avoiding} <= {*SPARE_CORE}:
             verb = "avoid" if len(avoiding) > 1 else "avoids"
             cause = f"{' and '.join(avoiding)} {verb} the chosen core"
-            own = [row for row in rows if row["protocol"] in avoiding]
-        some = "" if all(map(get_busier_router, own)) else "in some cells, "
+            affected_rows = [row for row in rows if row["protocol"] in avoiding]
+        some = "" if all(map(get_busier_router, affected_rows)) else "in some cells, "
         routers = join_or_count(busier, "others")
         reason = f"{cause}: {some}{routers} carried more of the packets between subnets"
     elif is_core_idle(rows):
@@ -144,12 +157,14 @@ def explain_unmeasurable_loads(rows: Sequence[Row]) -> list[str]:
         if reason := row.get("load_not_measurable"):
             groups.setdefault((name, reason), []).append(row)
     sentences = []
-    for (name, reason), own in groups.items():
+    for (name, reason), affected_rows in groups.items():
         some = (
-            f" in {len(own)} of {names.count(name)} cells" if len(own) < names.count(name) else ""
+            f" in {len(affected_rows)} of {names.count(name)} cells"
+            if len(affected_rows) < names.count(name)
+            else ""
         )
         sentences.append(
             f"the load per multicast of {name} is {added_load.NOT_MEASURABLE}{some}: "
-            + added_load.explain_reason(reason, all(row.get("has_period") for row in own))
+            + added_load.explain_reason(reason, all(row.get("has_period") for row in affected_rows))
         )
     return sentences

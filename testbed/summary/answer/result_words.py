@@ -1,4 +1,20 @@
-"""Describes the result of one cell: how many hosts it reached, in what time, and at what cost."""
+"""Describes the result of one cell: how many hosts it reached, in what time, and at what cost.
+
+A *row* has the summary statistics of one cell, and a *measure* is a metric that has a column in the
+results table. `shown` has the main metrics of that table. `shown.share(row)` is the fraction of
+success, such as the fraction of hosts reached, and `shown.is_whole(row)` says that all runs
+succeeded completely.
+
+`shown.topic` says what the runs measure: a `SINGLE` multicast, a `STREAM` of multicasts, the
+agreement of `REPLICAS`, failure detection (`MEMBERS`), or data corruption (`FLIPS`). Its `whole`
+and `part` are the phrases for complete and partial success. Its `best` value is None if it is a
+load.
+
+A *conviction* is a failure detector's report that a host has failed, and `MISTAKES` measures the
+false ones. A multicast *died out* if it stopped spreading before it reached all hosts.
+`figures.stopped` counts the runs that reached their time limit (the *horizon*), and
+`figures.removed` counts the hosts that were down or disconnected.
+"""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -21,7 +37,7 @@ def describe_result(
         parts = [
             *_describe_detections(row),
             *_describe_pauses(row),
-            _describe_mistakes(row),
+            _describe_false_convictions(row),
             *_describe_bandwidth(row),
         ]
         text = join_or_count(parts[:1] if has_missed and len(among) > 1 else parts)
@@ -64,7 +80,8 @@ def explain_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
     runs, causes = count_valid_runs(row), []
     if shown.topic is figures.MEMBERS:
         which = _describe_run_count(row["runs_with_reports_due"], runs)
-        verb = "ended" if shown.share(row) else "may have ended"  # it may never report anything
+        # A detector that has reported nothing might not do so in a longer run either.
+        verb = "ended" if shown.share(row) else "may have ended"
         return f"{which} {verb} too early, with reports outstanding; {suggest_longer_runs([row])}"
     died_out = figures.figure("died_out").mean(row)
     if died_out.value > 0:
@@ -82,7 +99,7 @@ def explain_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
             causes.append(f"{silence} (stopped after {describe_horizons([row])})")
         else:
             causes.append(f"{which} ended at {limit}, after {describe_horizons([row])}")
-    # Only the fraction of a stream counts the hosts that were cut off as missed.
+    # Disconnected hosts count as missed only in the delivery ratio of a stream.
     if cell_row.is_stream(row) and (cut_off := figures.hosts("cut_off", row)):
         hosts = part_of(cut_off, row["nodes"])
         causes.append(f"{hosts} {'host was' if hosts == '1' else 'hosts were'} cut off")
@@ -96,8 +113,8 @@ def _describe_run_count(count: int, runs: int) -> str:
 
 
 def describe_horizons(rows: Sequence[Row]) -> str:
-    """Says when the stopped runs of some rows ended, as in `40 to 640 rounds`. A program without a
-    period has no rounds."""
+    """Says when the stopped runs of some rows ended, as in `40 to 640 rounds`. An external program
+    without a gossip period has no rounds, so its times are in seconds."""
     has_rounds = all(row.get("has_period", True) for row in rows)
     lengths = [
         (rounds or row["stopped_after_rounds"] or 0) * (1 if has_rounds else row["round_s"])
@@ -122,7 +139,7 @@ def join_clauses(clauses: Sequence[str]) -> str:
 
 def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
     """Returns the overall result of rows that cannot be compared, such as the range of their
-    delivered shares; "" if there is none, or if all runs of a row are void. It continues the
+    delivery ratios; "" if there is none, or if all runs of a row are void. It continues the
     sentence `push ran with 8 hosts`."""
     if not all(map(count_valid_runs, rows)):  # nothing is known of a cell whose runs are all void
         return ""
@@ -152,20 +169,23 @@ def describe_no_receiver(rows: Sequence[Row]) -> str:
 
 
 def describe_no_load(topic: figures.Topic, rows: Sequence[Row]) -> str:
-    """Says where no packets were sent, as in `sent no packets through the core router`. A protocol
-    that is silent everywhere must not seem to spare the core."""
+    """Says where no packets were sent, as in `sent no packets through the core router`. If no
+    router saw any packets, it says so, because the protocol would otherwise seem to avoid only the
+    core."""
     if all(_get_mean(figures.BUSIEST["router"], row) == 0 for row in rows):
         return "sent no packets through any router"
     return f"sent no packets {topic._place}"
 
 
 def waits_for_first_round(row: Row) -> bool:
-    """Returns whether no payload was sent, only control messages, under a timing in which hosts
-    start their rounds on their first payload. A protocol such as pull then never spreads."""
+    """Returns whether no payload was sent, only control messages, while the setting `timing` makes
+    hosts start their rounds only when they first receive a payload. A protocol such as pull then
+    never spreads the multicast."""
     if row.get("timing") not in ("restart", "immediate") or cell_row.is_program(row):
         return False
     if cell_row.is_stream(row):
         return _get_mean("data_per_message", row) == 0 < _get_mean("control_per_message", row)
+    # "updates" counts the messages with a payload, and "traffic" counts all messages.
     return _get_mean("updates", row) == 0 < _get_mean("traffic", row)
 
 
@@ -176,7 +196,8 @@ def describe_achievement(row: Row, shown: Figures) -> str:
     is_whole = shown.is_whole(row)
     if is_whole or topic is figures.SINGLE:
         lost = ("dead", "cut_off") if is_whole else ("dead", "cut_off", "missed")
-        # Without the error of the subtraction, it is rounded as in the table.
+        # Remove the floating-point error of the subtraction, so that the count is rounded as in the
+        # table.
         count = round(nodes - sum(figures.hosts(state, row) for state in lost), 9)
         hosts = f"{part_of(count, nodes)} of {nodes:,} hosts"
         varies = figures.vary(lost, [row])
@@ -184,7 +205,8 @@ def describe_achievement(row: Row, shown: Figures) -> str:
             hosts += " on average"
         if is_whole:
             hosts += f" (all that were {_describe_remaining(row)})"
-        elif figures.removed(row):  # or these hosts would seem to be missed
+        # List the dead and disconnected hosts separately, or they would seem to be missed.
+        elif figures.removed(row):
             dead = figures.dead([row], dropping="dropping packets")
             words = {"dead": dead, "cut_off": "cut off", "missed": "missed"}
             counts = {word: figures.hosts(state, row) for state, word in words.items()}
@@ -252,14 +274,16 @@ def _describe_costs(row: Row, measures: Sequence[Measure]) -> str:
         if each.shown.topic and each.figure.metric != each.shown.topic.metric
         if not each.obstacle(row)
     ]
-    ends = {each.figure.counted([row]) for each in stated}
-    joint = "with" if any(each.kind == MISTAKES for each in stated) else "using"
+    count_ends = {each.figure.counted([row]) for each in stated}
+    conjunction = "with" if any(each.kind == MISTAKES for each in stated) else "using"
     if figures.is_saturated([row]):
-        joint = "and"
-    if len(stated) > 1 and len(ends) == 1 and (end := ends.pop()):
+        conjunction = "and"
+    if len(stated) > 1 and len(count_ends) == 1 and (end := count_ends.pop()):
         amounts = [each.describe_amount(row) for each in stated]
-        return f", {joint} {join_clauses(amounts)}, each counted {end}"
-    return f", {joint} {join_clauses([each.describe(row) for each in stated])}" if stated else ""
+        return f", {conjunction} {join_clauses(amounts)}, each counted {end}"
+    return (
+        f", {conjunction} {join_clauses([each.describe(row) for each in stated])}" if stated else ""
+    )
 
 
 def _describe_amount(figure: Figure | str, row: Row) -> str:
@@ -272,10 +296,11 @@ def _get_mean(metric: str, row: Row) -> float:
     return figures.figure(metric).mean(row).value
 
 
-# Failure detectors that multicast nothing
+# Runs that test only failure detection, and send no multicasts
 
 
 def _describe_detections(row: Row) -> Iterator[str]:
+    # "noticed" is the fraction of the expected failure reports that the hosts made.
     if (noticed := _get_mean("noticed", row)) == 1:
         time = _describe_amount("seconds_to_last_notice", row)
         yield f"detected each failure on all hosts in a mean of {time}"
@@ -303,7 +328,7 @@ def _describe_pauses(row: Row) -> Iterator[str]:
         yield "declared no host failed during a pause"
 
 
-def _describe_mistakes(row: Row) -> str:
+def _describe_false_convictions(row: Row) -> str:
     if _get_mean("false_conviction_rate", row) > 0:
         return f"made {_describe_amount('false_conviction_rate', row)}"
     if _get_mean("false_convictions", row) > 0:

@@ -1,4 +1,15 @@
-"""Writes the caveats and footnotes on the comparisons of a table."""
+"""Writes the caveats and footnotes on the comparisons of a table.
+
+A *row* has the summary statistics of one cell, and the `stated` rows are those that the text
+mentions. A *measure* is a metric that has a column. `lines` are comparisons between cells, with one
+*effect* (a change) per measure. A cost is *partial* if the protocol was still sending when the
+count ended. `make_detail` makes a note that appears as a footnote of the given columns, or else
+only with `--details`.
+
+A table's `failed` cells missed hosts, and `swept` lists the settings that a sweep varied.
+`table.shown` has its main metrics, and their `topic` says what the runs measure. For example,
+`MEMBERS` is failure detection, and a topic without a `best` value is a load.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -25,7 +36,7 @@ _FEW_RUNS = 5
 
 
 def describe_limits(table: Table, stated: Sequence[Row]) -> list[Note]:
-    """Returns the headline's caveats on the figures of the `stated` rows."""
+    """Returns the prose summary's caveats on the values of the `stated` rows."""
     worst = [cell.row for cell in table.failed[:1]]
     explained = [row for row in worst if result_words.has_cause(row, table.shown, table.rows)]
     return [*remark_lines.describe_limits(table.rows, stated, explained, table.shown, table.swept)]
@@ -38,25 +49,28 @@ def list_footnotes(
     `stated` rows, and why a column has no ratio."""
     rows, shown = table.rows, table.shown
     explained = [cell.row for cell in table.failed if result_words.has_cause(cell.row, shown, rows)]
-    if explained and len(table.failed) > 1:  # `describe_limits` counts a detector's runs
+    # With several failed cells, one footnote covers all rows. A failure detector needs none,
+    # because `describe_limits` reports its unfinished runs.
+    if explained and len(table.failed) > 1:
         explained = [] if shown.topic is figures.MEMBERS else [*rows]
     cause = remark_lines.explain_misses(explained, shown, rows) if explained else ""
     if cause and len(table.failed) == 1 < len(rows):
         cause = f"for {cell_sentences.name_cells(table, table.failed, '')}, {cause}"
     if cause:
+        # Attach the note to the missing values (`GAPS`), or else to the column of reached hosts.
         yield Note(cause, about=(GAPS, COVERAGE))
     if table.failed:
         for note in cell_sentences.list_causes_of_misses(table):
             yield note if note.about else replace(note, about=(GAPS, COVERAGE))
     yield from remark_lines.describe_limits(rows, stated, explained, shown, table.swept)
-    yield from _explain_missing_factors(lines)
+    yield from _explain_missing_ratios(lines)
 
 
 def list_caveats(
     table: Table, lines: Sequence[CellComparison], stated: Sequence[Row]
 ) -> Iterator[Note]:
-    """Yields the caveats on some comparisons, and on the `stated` rows. The headline and the screen
-    both call it, each with the comparisons that it shows."""
+    """Yields the caveats on some comparisons, and on the `stated` rows. The prose summary and the
+    terminal output both call it, each with the comparisons that it shows."""
     effects = [effect for line in lines for effect in line.effects]
     if any(each.measure.figure.metric == "traffic_to_last" for each in effects):
         yield from map(make_detail, _describe_totals(table))
@@ -73,6 +87,7 @@ def list_caveats(
     if not table.failed:
         yield from remark_lines.describe_causes(table.rows, table.swept)
     if not any(measure.kind == compared_measures.MISTAKES for measure in table.measures):
+        # No column shows the false failure reports (`MISTAKES`), so a note does.
         yield from map(make_detail, remark_lines.describe_false_convictions(table.rows))
     if comparability.faults_distort([cell.row for cell in table.cells], table.shown):
         which = "some" if any(effect.cells for effect in effects) else "the"
@@ -80,6 +95,7 @@ def list_caveats(
             f"faults came too late or had unequal effects, so {which} cells are not comparable"
         )
     yield from remark_lines.describe_faults(table.rows, table.shown, table.swept)
+    # A threshold on the fraction of hosts reached may also count hosts that a fault removed.
     yield from remark_lines.explain_bound_on_reach(table.rows)
     yield from _describe_cells_without_figures(table)
     if len(stated) > 1 == max(map(count_valid_runs, stated)) and not figures.is_saturated(
@@ -90,6 +106,7 @@ def list_caveats(
         each for each in effects if each.result == NOT_SIGNIFICANT and not each.shape
     ]
     if not_significant and (warning := _warn_of_few_runs(not_significant)):
+        # The table shows the ratios that are not significant in parentheses.
         yield make_detail(warning, PARENTHESES)
 
 
@@ -123,14 +140,16 @@ def _describe_cells_without_figures(table: Table) -> Iterator[Note]:
 
 
 def _describe_totals(table: Table) -> Iterator[str]:
-    """Yields a sentence on the total traffic of each protocol that stopped by ittable. A
+    """Yields a sentence on the total traffic of each protocol that stopped by itself. A
     protocol that stops by itself may send most of its messages after the last delivery."""
-    endless = {cell.row["protocol"] for cell in table.cells if cell_row.has_partial_costs(cell.row)}
+    still_sending = {
+        cell.row["protocol"] for cell in table.cells if cell_row.has_partial_costs(cell.row)
+    }
     totals: dict[str, list[float]] = {}
     traffic = figures.figure("traffic")
     for cell in (cell for cell in table.cells if not cell_row.has_partial_costs(cell.row)):
         name = cell.row["protocol"]
-        name = table.grid.names([cell])[0] if name in endless else name
+        name = table.grid.names([cell])[0] if name in still_sending else name
         totals.setdefault(name, []).append(traffic.mean(cell.row).value)
     for name, means in totals.items():
         yield f"until it stopped, {name} sent {traffic.say(figures.span(means))}"
@@ -138,22 +157,31 @@ def _describe_totals(table: Table) -> Iterator[str]:
 
 def _explain_missing_tests(lines: Sequence[CellComparison]) -> Iterator[str]:
     """Says why some effects have means but no test. Unequal faults have a caveat of their own."""
+    # `untestable` has the cells whose means are shown, but may not be tested. `measure.applies`
+    # says whether a mean may be tested, and `measure.obstacle` why it is missing.
     effects = [(each, line) for line in lines for each in line.effects if each.untestable]
     rows = [(each.measure, [cell.row for cell in line.cells]) for each, line in effects]
     if any(each.shape == contrasts.NO_TEST for each, _ in effects):
         has_time = any(
             measure.kind == compared_measures.TIME
             and not (measure.applies(row) or measure.obstacle(row))
-            for measure, own in rows
-            for row in own
+            for measure, compared_rows in rows
+            for row in compared_rows
         )
         times = "; times exclude missing deliveries" if has_time else ""
         yield f"no significance test where runs missed hosts or were cut short{times}"
-    if mixed := [row for measure, own in rows if measure.mixes_counts(own) for row in own]:
-        whole, partial = _name_total_and_partial_counts(mixed)
-        ends = f"{whole} had stopped sending when counting ended, but {partial} had not"
+    if mixed := [
+        row
+        for measure, compared_rows in rows
+        if measure.mixes_counts(compared_rows)
+        for row in compared_rows
+    ]:
+        stopped, sending = _name_total_and_partial_counts(mixed)
+        ends = f"{stopped} had stopped sending when counting ended, but {sending} had not"
         yield f"{contrasts.NOT_COMPARABLE}: {ends}"
-    found = {each for measure, own in rows for each in measure.find_mismatches(own)}
+    found = {
+        each for measure, compared_rows in rows for each in measure.find_mismatches(compared_rows)
+    }
     if Mismatch.ROUND_LENGTHS in found:
         yield f"{contrasts.NOT_COMPARABLE}: the figures depend on round lengths, which differ"
     found -= {Mismatch.WINDOWS, Mismatch.PARTIAL_COST, Mismatch.ROUND_LENGTHS}
@@ -161,7 +189,7 @@ def _explain_missing_tests(lines: Sequence[CellComparison]) -> Iterator[str]:
     yield from (f"{contrasts.NOT_COMPARABLE}: {each}" for each in Mismatch if each in found)
 
 
-def _explain_missing_factors(lines: Sequence[CellComparison]) -> Iterator[Note]:
+def _explain_missing_ratios(lines: Sequence[CellComparison]) -> Iterator[Note]:
     """Yields a footnote for each column whose means are not comparable. Unequal faults concern all
     columns, and have a line of their own."""
     for line in lines:
@@ -186,23 +214,26 @@ def _name_total_and_partial_counts(rows: Sequence[Row]) -> tuple[str, str]:
     variants whose costs are partial."""
     protocols = [row["protocol"] for row in rows]
     for noun, names in (("protocols", protocols), ("variants", cell_summary.names(rows))):
-        sides = dict.fromkeys(
+        name_and_is_partial = dict.fromkeys(
             zip(names, (cell_row.has_partial_costs(r) for r in rows), strict=True)
         )
-        if len(sides) == len({*names}):
-            whole = [name for name, is_partial in sides if not is_partial]
-            partial = [name for name, is_partial in sides if is_partial]
-            return join_or_count(whole, noun), join_or_count(partial, noun)
+        if len(name_and_is_partial) == len({*names}):
+            total = [name for name, is_partial in name_and_is_partial if not is_partial]
+            partial = [name for name, is_partial in name_and_is_partial if is_partial]
+            return join_or_count(total, noun), join_or_count(partial, noun)
     return "some cells", "others"
 
 
 def _warn_of_few_runs(not_significant: Sequence[MeasureEffect]) -> str:
-    """Returns a warning if `unclear` effects rest on very few runs, or else ""."""
+    """Returns a warning if differences that are not significant are based on very few runs, or else
+    ""."""
     measure, rows = (
         not_significant[0].measure,
         [cell.row for effect in not_significant for cell in effect.cells],
     )
-    if figures.is_saturated(rows):  # more runs would only divide the same rounds
+    # Saturated runs divide a fixed number of rounds among them, so raising `repeats` would not
+    # help.
+    if figures.is_saturated(rows):
         samples = max(measure.figure.mean(row).runs for row in rows)
         caveat = "with so few runs, even a large difference may not be significant"
         return caveat if samples < _FEW_RUNS else ""

@@ -3,6 +3,9 @@
 These are the settings given with `--set` or as keyword arguments. A user's experiment file and a
 script have no such list, so their cells are compared with the defaults. The screen, the summary of
 a validation and the captions of plots all use `describe_changed_settings`.
+
+A *manifest* is the JSON record of how a result was produced. Its `arguments` have one *step* for
+the first command, and one for each *extension* (`--extend`), which adds runs.
 """
 
 import re
@@ -23,14 +26,17 @@ Manifest = Mapping[str, Any]
 """The manifest of a run or validation, or the plan of a sweep."""
 
 _ALWAYS_SHOWN = ("protocol", "topology", "nodes", "loss_ratio", "repeats", "faults", "dead_ratio")
-"""The table of an experiment, its caption and the lines on its network and faults state these."""
+"""The settings that the results table, its caption, or the lines on the network and faults already
+show."""
 _TABLES = ("grid", "run", "protocol", "topology")
-"""The tables of an experiment file, whose names may precede a key."""
-_COPIES = "{sources}/"
-"""Begins the path of a copied file in stored arguments. Plots must not import `sources`, which
-defines it, because that module reads files."""
+"""The TOML tables of an experiment file, whose names may precede a key."""
+_SOURCES_PLACEHOLDER = "{sources}/"
+"""In stored arguments, the placeholder for the folder with the copies of the user's files.
+`testbed.experiment.sources` defines it too, but plots must not import that module, because it reads
+files."""
 _MAX_VALUE_CHARS = 60
-"""A longer value, such as a list of links, would bury the other settings."""
+"""A longer value, such as a list of links, is shortened, so that the other settings remain easy to
+find."""
 
 
 def describe_changed_settings(manifests: Iterable[Manifest], but: Collection[str] = ()) -> str:
@@ -45,11 +51,11 @@ def find_changed_settings(
 ) -> dict[str, str]:
     """Maps the key of each changed setting to its value. If the manifests, or the steps of an
     extended result, give it several values, all of them are listed."""
-    shown = {_make_name(name) for name in but}
+    shown = {_normalize_key(name) for name in but}
     values: dict[str, list[str]] = {}
     for manifest in manifests:
         for key, text in _read_settings(manifest):
-            if _make_name(key) not in shown and text not in values.setdefault(key, []):
+            if _normalize_key(key) not in shown and text not in values.setdefault(key, []):
                 values[key].append(text)
     return {key: _shorten_value(" or ".join(texts)) for key, texts in values.items()}
 
@@ -68,7 +74,7 @@ def may_have_added_runs(manifest: Manifest) -> bool:
     """Returns whether an extension may have raised the number of runs or rounds. An edited
     experiment file can do that without any option."""
     steps = manifest.get("arguments", [])[1:]
-    keys = {*map(_make_name, find_changed_settings([{"arguments": steps}]))}
+    keys = {*map(_normalize_key, find_changed_settings([{"arguments": steps}]))}
     has_options = any(step.get("repeats") or step["variant"] != "default" for step in steps)
     return bool(has_options or keys & {"repeats", "rounds"} or manifest.get("experiment_file"))
 
@@ -81,15 +87,16 @@ def format_changed_line(
     shown = []
     if rows is not None:
         shown = [*_ALWAYS_SHOWN, *swept]
-        for own in row_settings.find_all_differences(rows, swept) if rows else ():
-            shown += own
-        if any("clock" in row.get("settings", ()) for row in rows):  # emulation has a line on it
+        for differing_settings in row_settings.find_all_differences(rows, swept) if rows else ():
+            shown += differing_settings
+        # The output of an emulation already has a separate line about its clock.
+        if any("clock" in row.get("settings", ()) for row in rows):
             shown.append("clock")
     text = describe_changed_settings(manifests, shown)
     return f"changed: {text}" if text else ""
 
 
-def _make_name(key: str) -> str:
+def _normalize_key(key: str) -> str:
     """Returns a form in which a typed key equals the name of its column: `run.check_ms` becomes
     `check_ms`, and `access.delay_ms` becomes `access delay_ms`. `topology.fan_out` keeps its
     prefix, because protocols have an option of that name."""
@@ -100,7 +107,7 @@ def _make_name(key: str) -> str:
 
 
 def _shorten_value(text: str) -> str:
-    text = " ".join(text.replace(_COPIES, "").split())
+    text = " ".join(text.replace(_SOURCES_PLACEHOLDER, "").split())
     return text if len(text) <= _MAX_VALUE_CHARS else f"{text[:_MAX_VALUE_CHARS]}..."
 
 
@@ -112,12 +119,12 @@ def _read_settings(manifest: Manifest) -> Iterator[tuple[str, str]]:
         for setting in settings:
             key, _, text = (part.strip() for part in setting.partition("="))
             text = re.sub(r'^"([^"]+)"$', r"\1", text)  # the Python API quotes strings
-            last_values[_make_name(key) if key.startswith(("grid.", "run.")) else key] = text
-            typed_names.add(_make_name(key).partition(" ")[0])
+            last_values[_normalize_key(key) if key.startswith(("grid.", "run.")) else key] = text
+            typed_names.add(_normalize_key(key).partition(" ")[0])
         yield from last_values.items()
     if manifest.get("experiment_file") or "script" in manifest:
         for name, value in _compare_with_defaults(manifest):
-            if _make_name(name) not in typed_names:
+            if _normalize_key(name) not in typed_names:
                 yield name, row_settings.format_value(value)
 
 
@@ -134,10 +141,12 @@ def _list_typed_settings(manifest: Manifest) -> list[Sequence[str]]:
 def _compare_with_defaults(manifest: Manifest) -> Iterator[tuple[str, Any]]:
     """Yields each setting of the manifest's cells that differs from its default."""
     for stored in list_cells(manifest):
+        # "evidence" says whether the runs were emulated or simulated.
         cell = parse_conditions(stored, manifest["evidence"])
         defaults = manifest.get("option_defaults", {}).get(cell.protocol, {})
         if "script" in manifest and defaults.get("retention") == "rounds":
-            defaults = {**defaults, "retention": "forever"}  # the default of live gossip
+            # By default, a script's hosts forward a message forever, instead of for some rounds.
+            defaults = {**defaults, "retention": "forever"}
         for name, value in cell.options.items():
             # The testbed itself lowers a default fan-out that exceeds the number of peers.
             is_lowered = name == "fan_out" and value == cell.nodes - 1 < defaults.get(name, 0)
@@ -145,7 +154,7 @@ def _compare_with_defaults(manifest: Manifest) -> Iterator[tuple[str, Any]]:
                 yield name, value
         if cell.timing not in ("", Conditions.timing):
             yield "timing", cell.timing
-        if "script" not in manifest:  # a script's network and runs are measured, not configured
+        if "script" not in manifest:  # a script builds its own network, and starts its own runs
             yield from _compare_parameters(cell)
             yield from _compare_run_settings(cell)
         elif cell.run.payload_bytes != RunSettings().payload_bytes:
@@ -165,15 +174,16 @@ def _compare_parameters(cell: Conditions) -> Iterator[tuple[str, Any]]:
 def _compare_run_settings(cell: Conditions) -> Iterator[tuple[str, Any]]:
     """Yields the changed settings of `[run]` that affect the result. It omits those that the
     testbed may have chosen itself."""
-    chosen = [*EFFORT, "kind"]
+    # The `EFFORT` settings, such as `repeats`, affect only how much is measured.
+    automatic = [*EFFORT, "kind"]
     if cell.has_default_warm_up:
-        chosen.append("warmup_rounds")
+        automatic.append("warmup_rounds")
     if cell.run.kind == "saturated":
-        chosen.append("sources")
+        automatic.append("sources")
     if cell.is_program:
-        chosen += ["round_s", "horizon_rounds"]
+        automatic += ["round_s", "horizon_rounds"]
     for info in describe(RunSettings):
         value = getattr(cell.run, info.name)
         is_changed = value not in (info.default, None)  # None stands for "auto"
-        if is_changed and info.name not in chosen and cell.is_affected_by(info.name):
+        if is_changed and info.name not in automatic and cell.is_affected_by(info.name):
             yield info.name, value

@@ -2,8 +2,12 @@
 
     faults:  the hosts of s1 are cut off from the rest, from the start for 10 rounds
 
-Each kind of fault has its sentence in `KINDS`, and this module fills in the blanks. Values that
-differ between cells are joined by "or".
+Each kind of fault has a sentence template, `fault.record.words`, and this module fills in its
+placeholders. Values that differ between cells are joined by "or".
+
+The setting `dead_ratio` kills a fraction of the hosts at the start. A *weather* fault changes link
+impairments over time, according to the rows of its `profile`. A cell `is_live` if it comes from a
+script or the prompt.
 """
 
 from collections import Counter, defaultdict
@@ -28,10 +32,11 @@ _LABEL = "faults:  "
 _MAX_FAULTS = 8
 """A script may cause hundreds of faults, which would push the table off the screen."""
 _FRACTIONS = ("at_infected", "each_round", "share", "loss_ratio", "leave_ratio")
+"""The fields of a fault that are shown as percentages."""
 
 
 class _Variant(NamedTuple):
-    """A fault as one cell has it. The cell may repeat it at several `times`."""
+    """A fault with the values that it has in one cell. It may recur at several start `times`."""
 
     cell: Conditions
     fault: Fault
@@ -74,12 +79,13 @@ def list_fault_sentences(cells: Sequence[Conditions], partial: str) -> list[str]
             key = form, variant.is_dead_ratio
             seen[key] += 1
             by_fault[key, seen[key]].append(variant)
-    for variants in (own for own in by_fault.values() if own[0].is_dead_ratio):
-        nobody = variants[0]._replace(fault=replace(variants[0].fault, nodes=0.0))
-        variants += [nobody for cell in cells if not cell.dead_ratio]
+    # Cells without `dead_ratio` count as having 0% dead hosts, so one sentence covers all cells.
+    for variants in (group for group in by_fault.values() if group[0].is_dead_ratio):
+        without_dead_hosts = variants[0]._replace(fault=replace(variants[0].fault, nodes=0.0))
+        variants += [without_dead_hosts for cell in cells if not cell.dead_ratio]
     return [
         (partial if len(variants) < len(cells) else "") + _describe_fault(variants)
-        for variants in sorted(by_fault.values(), key=lambda own: not own[0].is_dead_ratio)
+        for variants in sorted(by_fault.values(), key=lambda group: not group[0].is_dead_ratio)
         if any(each.fault.nodes != 0 for each in variants)
     ]
 
@@ -101,6 +107,7 @@ def _describe_fault(variants: Sequence[_Variant]) -> str:
     first = variants[0].fault
     if not first.field_texts:  # tables without a manifest have only the kind
         return first.kind
+    # `DOMAINS` lists the numeric fields of a fault.
     values = {
         name: format_numbers([getattr(each.fault, name) for each in variants], name in _FRACTIONS)
         for name in DOMAINS
@@ -108,14 +115,14 @@ def _describe_fault(variants: Sequence[_Variant]) -> str:
     }
     words = first.record.words
     if first.kind == "weather" and all(each.cell.is_live for each in variants):
-        words = "the script changes {changes}, {during}"  # it is only stored as a profile
-    text = words.format_map(_fill_blanks(variants, values) | values)
+        words = "the script changes {changes}, {during}"  # stored as a weather fault
+    text = words.format_map(_fill_placeholders(variants, values) | values)
     if first.reroute_s is not None:
         text += f", with new routes after {values['reroute_s']} s"
     return text
 
 
-def _fill_blanks(variants: Sequence[_Variant], values: dict[str, str]) -> dict[str, str]:
+def _fill_placeholders(variants: Sequence[_Variant], values: dict[str, str]) -> dict[str, str]:
     """Returns the text for each placeholder in a fault's sentence template. `values` has the
     fault's formatted numbers."""
     first = variants[0].fault
@@ -186,10 +193,10 @@ def _describe_start(variants: Sequence[_Variant], infected: str) -> tuple[str, s
 def _name_targets(variants: Sequence[_Variant]) -> tuple[str, bool]:
     """Returns the hosts that a fault hits, and whether their verb is in the singular."""
     first = variants[0].fault
-    if first.sets:
+    if first.sets:  # the sides of a partition
         sides = [[_name_hosts(side, v) for side in v.fault.sets or ()] for v in variants]
-        text = join_alternatives(", and ".join(own) for own in sides)
-        is_single = all(len(own) == 1 for own in sides) and _is_single(first.sets[0])
+        text = join_alternatives(", and ".join(side_names) for side_names in sides)
+        is_single = all(len(side_names) == 1 for side_names in sides) and _is_single(first.sets[0])
         text += " each" if len(first.sets) > 1 else ""
     else:
         selectors: list[Any] = [each.fault.nodes for each in variants]
@@ -205,12 +212,16 @@ def _name_targets(variants: Sequence[_Variant]) -> tuple[str, bool]:
             )
     if first.within:
         text += f" of {join_alternatives(each.fault.within or '' for each in variants)}"
+    # `policy` says whether the fault may hit the source. A fault `follows_source` if it selects
+    # hosts by their position relative to the source.
     if not first.follows_source and all(each.fault.policy == "included" for each in variants):
         text += " (including the source)"
     return text, is_single
 
 
 def _is_single(selector: Selector | None) -> bool:
+    """Returns whether a selector names exactly one host. `after_source` recognizes the selectors
+    "source" and "source+N"."""
     if isinstance(selector, tuple):
         return len(selector) == 1
     if isinstance(selector, str):
@@ -240,7 +251,7 @@ def _name_hosts(selector: Selector | None, variant: _Variant) -> str:
 
 
 def _describe_weather(variants: Sequence[_Variant]) -> str:
-    """Returns what a weather changes, as in "delay_ms and loss_ratio of the links core"."""
+    """Returns what a weather fault changes, as in "delay_ms and loss_ratio of the links core"."""
     rows = [row for each in variants for row in each.fault.profile or () if row.fields]
     if not rows:
         return "nothing"

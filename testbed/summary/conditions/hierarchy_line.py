@@ -1,4 +1,9 @@
-"""Writes the lines that name the core and the groups of a network."""
+"""Writes the lines that name the core and the groups of a network.
+
+The *core* is the set of routers at which the load is counted, and a *group* is the set of hosts in
+one branch of the network. A *radio field* is a wireless network without such a hierarchy. Only its
+graph has `near`, the nodes within each node's range.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -17,18 +22,20 @@ def describe_hierarchies(
     """Returns a line on the core and the groups of each network, and another one if the core counts
     some packets more than once. A radio field gets none.
 
-    A network is its name, its graph, and the routers that count returns to the core (None: all).
+    Each network is a tuple of its name, its graph, and `counting_returns`. These are the routers
+    that count the packets which they send straight back into the core, so that these packets can be
+    subtracted from its load. None stands for all routers.
     """
     graphs = defaultdict(list)
     for name, graph, counting_returns in networks:
         if not graph.near:
             graphs[name, _describe_core(graph)].append((graph, counting_returns))
     notes = []
-    for (name, core), own in graphs.items():
+    for (name, core), same_core in graphs.items():
         notes.append(
-            make_detail(f"{name}: {core}; {_describe_groups([graph for graph, _ in own])}")
+            make_detail(f"{name}: {core}; {_describe_groups([graph for graph, _ in same_core])}")
         )
-        if route := next(filter(None, starmap(_find_route_counted_twice, own)), None):
+        if route := next(filter(None, starmap(_find_route_counted_twice, same_core)), None):
             text = (
                 f"{name}: some routes leave the core and enter it again, such as "
                 f"{', '.join(route)}; their packets count towards the load each time"
@@ -52,12 +59,16 @@ def name_cores(graphs: Iterable[Graph]) -> str:
 
 
 def _list_cores(graph: Graph) -> str:
+    """Returns the names of the core routers. It lists the first `LISTED` of them, and counts the
+    rest."""
     names = [router.title for router in graph.routers if router.name in graph.cores]
     more = f" and {len(names) - LISTED} more" if len(names) > LISTED else ""
     return ", ".join(names[:LISTED]) + more
 
 
 def _counts_local_packets(graph: Graph) -> bool:
+    """Returns whether the core's load includes packets within a subnet, because a core router
+    forwards them."""
     has_subnets = any(map(graph.subnets_of, graph.cores))
     return graph.counts_local_packets and graph.lan == "routed" and has_subnets
 
@@ -98,6 +109,8 @@ def _describe_groups(graphs: Sequence[Graph]) -> str:
     """Describes the groups, as in "groups: 2 at the top level, 4 within them, 8 subnets"."""
     tops, inner = [], []
     for graph in graphs:
+        # For each subnet, list the groups that contain it, from the subnet itself to the whole
+        # network. The last but one is its top-level group.
         nested = [graph.groups(graph.span(subnet.name).start) for subnet in graph.subnets]
         tops.append(len({groups[-2:][0] for groups in nested}))
         inner.append(len({group for groups in nested for group in groups[1:-2]}))

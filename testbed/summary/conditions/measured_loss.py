@@ -1,5 +1,11 @@
 """Writes the lines that compare the configured loss of an emulated result with the measured
-loss."""
+loss.
+
+The manifest lists each network that was built under "boots", with its serial number in "boot". Each
+of its "link_loss" entries covers one kind of link. An entry has the lowest and highest "configured"
+loss ratio, the packets that were "offered" to these links and "dropped" by them, and the "expected"
+number of drops.
+"""
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -15,7 +21,7 @@ def describe_measured_loss(tables: Sequence[RunTables]) -> list[Note]:
     """Returns a line for each kind of link and configured loss, summed over all emulated networks.
     Only `--details` and the report show them. Raises GraphError for an unknown topology."""
     groups: defaultdict[tuple[Any, ...], list[Mapping[str, Any]]] = defaultdict(list)
-    uncounted = 0
+    networks_without_counts = 0
     for each in tables:
         if each.evidence != "emulated":
             continue
@@ -26,13 +32,16 @@ def describe_measured_loss(tables: Sequence[RunTables]) -> list[Note]:
                 varies = entry["expected"] is None and entry["offered"] is not None
                 key = entry["links"], *entry["configured"], varies, entry["offered"] is None
                 groups[*key, has_copies, boot["backend"] == "netem"].append(entry)
-            uncounted += "link_loss" not in boot and any(cell.path_loss[1] for cell in cells)
+            # `path_loss[1]` is the highest loss ratio of any path between hosts.
+            networks_without_counts += "link_loss" not in boot and any(
+                cell.path_loss[1] for cell in cells
+            )
     lines = [
         _describe_links(entries, has_copies=key[-2], is_netem=key[-1])
         for key, entries in groups.items()
     ]
-    if uncounted:
-        which = f"{uncounted} of its networks" if lines else "its links"
+    if networks_without_counts:
+        which = f"{networks_without_counts} of its networks" if lines else "its links"
         lines.append(f"measured loss: this result has no count of the drops on {which}")
     return [make_detail(line) for line in lines]
 
@@ -43,15 +52,18 @@ def _list_cells(tables: RunTables, boot: int) -> list[Conditions]:
 
 
 def _may_lose_duplicates(cell: Conditions) -> bool:
+    # A fault's `profile` is a schedule of link impairments.
     rows = (row for fault in cell.faults for row in fault.profile or ())
     if any(dict(row.fields).get("duplicate_ratio") for row in rows):
         return True
-    return any(way.loss_ratio and way.duplicate_ratio for way in cell.impairments)
+    return any(direction.loss_ratio and direction.duplicate_ratio for direction in cell.impairments)
 
 
 def _describe_links(
     entries: Sequence[Mapping[str, Any]], *, has_copies: bool, is_netem: bool
 ) -> str:
+    """Returns the line for one kind of link. `has_copies` says that the links both duplicate and
+    lose packets."""
     first = entries[0]
     least, most = first["configured"]
     configured = (

@@ -2,6 +2,10 @@
 
 It says on which side of the core links lose packets, since this explains the core load: a packet
 that is lost after the core has already been counted.
+
+A *radio field* is a wireless network without a core. Only its graph has `near`, the nodes within
+each node's range. In the manifest, a cell has the key "network" if its topology comes from a user's
+file or script.
 """
 
 import math
@@ -90,15 +94,18 @@ def _find_lossy_links(graph: Graph) -> Iterator[tuple[str, str]]:
 
 
 def describe_run_networks(tables: Sequence[RunTables]) -> list[Note]:
-    """Returns the lines on a script's saves, the faults, the networks and their congestion, for
-    stored runs of one experiment; only the lines on the saves if the topology is not known here."""
+    """Returns the lines on the faults, the networks and their congestion, for stored runs of one
+    experiment. For a script, the lines about its calls of `save()` come first. Only those are
+    returned if the topology cannot be rebuilt."""
     saves = [Note(line) for each in tables for line in save_lines.describe_saves(each)]
     manifests = [each.manifest for each in tables]
     cells = (
-        {**cell, "counting_returns": own.counting_returns, "is_live": own.is_live}
+        # `counting_returns` are the routers that count the packets which they send back into the
+        # core. `is_live` says that the runs come from a script or the prompt.
+        {**cell, "counting_returns": conditions.counting_returns, "is_live": conditions.is_live}
         for each in tables
         for cell in each.manifest["experiment"]["cells"]
-        for own in [cell_conditions.read_conditions(each)[cell["index"]]]
+        for conditions in [cell_conditions.read_conditions(each)[cell["index"]]]
     )
     try:
         if not manifests:
@@ -112,8 +119,8 @@ def describe_run_networks(tables: Sequence[RunTables]) -> list[Note]:
 
 def describe_cell_networks(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[Note]:
     """Returns a line for each topology of a manifest's cells, with ranges over all its cells.
-    Further lines name its core and groups, and what a script's network has lost. The line on the
-    faults comes first."""
+    Further lines name its core and groups, and the features of a Mininet script that were ignored.
+    The line on the faults comes first."""
     cells, by_topology = [*cells], defaultdict(list)
     has_faults = any(cell.get("faults") for cell in cells)
     faults = fault_line.describe_cells([*map(parse_conditions, cells)]) if has_faults else []
@@ -125,23 +132,28 @@ def describe_cell_networks(cells: Iterable[Mapping[str, Any]], engine: str = "")
         ]
     for cell in cells:
         by_topology[cell["topology"]].append(cell)
-    for name, own in by_topology.items():
+    for name, topology_cells in by_topology.items():
         distinct = {
             (cell.get("network"), cell["nodes"], cell["loss_ratio"], repr(cell["parameters"])): cell
-            for cell in own
+            for cell in topology_cells
         }
         graphs = [*map(_load_graph, distinct.values())]
         lines.append(_describe_network(name, graphs))
-        if name != "two_subnets" or own[0].get("network"):  # the lecture's network needs none
+        # The built-in two_subnets needs no line on its core and groups.
+        if name != "two_subnets" or topology_cells[0].get("network"):
             lines += describe_hierarchies(
                 (name, graph, cell.get("counting_returns"))
                 for graph, cell in zip(graphs, distinct.values(), strict=True)
             )
-        if places := _locate_fault_subnets(own):
+        if places := _locate_fault_subnets(topology_cells):
             lines.append(Note(f"faults on {name}: {places}"))
-        if left_out := dict.fromkeys(part for cell in own for part in cell.get("left_out", ())):
+        if left_out := dict.fromkeys(
+            part for cell in topology_cells for part in cell.get("left_out", ())
+        ):
             lines.append(Note(f"ignored in {name}: {'; '.join(left_out)}"))
-        assumed = dict.fromkeys(note for cell in own for note in cell.get("assumptions", ()))
+        assumed = dict.fromkeys(
+            note for cell in topology_cells for note in cell.get("assumptions", ())
+        )
         lines += (make_detail(f"{name}: {note}") for note in assumed)
     return [*lines, *map(Note, _describe_transport(cells))]
 
@@ -159,20 +171,24 @@ def _locate_fault_subnets(cells: Sequence[Mapping[str, Any]]) -> str:
     return "; ".join(
         f"{subnet} is the subnet at "
         + ", and at ".join(
-            f"{router} with {', '.join(map(str, sorted(nodes)))} hosts" if len(own) > 1 else router
-            for router, nodes in own.items()
+            f"{router} with {', '.join(map(str, sorted(nodes)))} hosts"
+            if len(sizes_by_router) > 1
+            else router
+            for router, nodes in sizes_by_router.items()
         )
-        for subnet, own in sizes.items()
+        for subnet, sizes_by_router in sizes.items()
     )
 
 
 def _describe_transport(cells: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Returns a line on the cells that went over the model of TCP; none if there are none, or if
-    protocol and size do not tell them from the other cells."""
+    """Returns a line on the cells that used the simulator's model of TCP. There is no line if no
+    cell did, or if protocol and size do not distinguish them from the other cells."""
     if all(cell.get("run", {}).get("transport") != "tcp" for cell in cells):
         return []
-    every = [parse_conditions(cell) for cell in cells]
-    tcp, others = ([cell for cell in every if cell.over_tcp == wanted] for wanted in (True, False))
+    conditions = [parse_conditions(cell) for cell in cells]
+    tcp, others = (
+        [cell for cell in conditions if cell.over_tcp == wanted] for wanted in (True, False)
+    )
     if not tcp or not others:
         return ["transport: a model of TCP with CUBIC"] if tcp else []
     for label in "{0.protocol}", "{0.protocol} with {0.nodes} nodes":
@@ -185,6 +201,7 @@ def _describe_transport(cells: Sequence[Mapping[str, Any]]) -> list[str]:
 def _load_graph(cell: Mapping[str, Any]) -> Graph:
     """Returns a cell's network. It reuses the graph that the run has built, because a large one
     takes seconds."""
+    # An older result may have used other rules for assigning impairments to links.
     if cell.get("network") or cell.get("impairment_rule") != rule_version.LATEST:
         return networks.rebuild_graph(cell)
     stored = sorted(cell["parameters"].items())
@@ -195,7 +212,7 @@ def _load_graph(cell: Mapping[str, Any]) -> Graph:
 def _describe_network(name: str, graphs: Sequence[Graph]) -> Note:
     """Returns the line on a topology's sizes and impairments. The short form has the core in place
     of the counts of routers and links, and names only the impairments that the network has."""
-    counts, ends = defaultdict(list), defaultdict[Quantity, list[float]](list)
+    counts, path_ranges = defaultdict(list), defaultdict[Quantity, list[float]](list)
     corrupts = radio = False
     link_loss = 0.0
     for graph in graphs:
@@ -206,14 +223,14 @@ def _describe_network(name: str, graphs: Sequence[Graph]) -> Note:
         counts["switch", "switches"].append(switches)
         counts["link", "links"].append(graph.nodes + len(graph.links))
         for quantity in (DELAY_MS, LOSS_RATIO, RATE_MBIT):
-            ends[quantity] += compute_path_range(graph, quantity)
+            path_ranges[quantity] += compute_path_range(graph, quantity)
         corrupts |= any(link.corrupt_ratio for link in graph.impairments())
         link_loss = max([link_loss, *(link.loss_ratio for link in graph.impairments())])
         radio |= bool(graph.near)
     parts = [_format_count(numbers, *nouns) for nouns, numbers in counts.items()]
     if radio:
         parts.append("modelling a radio field")
-    delays, losses, rates = ends.values()
+    delays, losses, rates = path_ranges.values()
     rate = f"{_format_range(rates)} Mbit/s"
     if max(rates) == math.inf:
         rate = (
@@ -224,8 +241,12 @@ def _describe_network(name: str, graphs: Sequence[Graph]) -> Note:
     loss = _format_range([100 * each for each in losses])
     corruption = " and corruption" if corrupts else ""
     paths = f"delay {_format_range(delays)} ms, loss {loss}%{corruption}, rate {rate}"
-    adds_up = max(losses) > link_loss + 1e-9  # then no setting of a link has this figure
-    per_link = f" per path (up to {_format_number(100 * link_loss)}% per link)" if adds_up else ""
+    # The loss of a path may exceed that of every link, and then matches none of the user's
+    # settings.
+    loss_accumulates = max(losses) > link_loss + 1e-9
+    per_link = (
+        f" per path (up to {_format_number(100 * link_loss)}% per link)" if loss_accumulates else ""
+    )
     impairments = {
         f"one-way delay {_format_range(delays)} ms": any(delays),
         f"loss {loss}%{per_link}": any(losses),

@@ -1,5 +1,8 @@
-"""Writes the lines on a script's saves: their common label, or a warning if saves share a row
-although they differ."""
+"""Writes the lines about a script's *saves*, which are its calls of `Gossip.save()`.
+
+Each save adds runs to the result, and may give them a label. Saves with the same settings and label
+are pooled in one row of the results table, so the user is warned if their measurements differ.
+"""
 
 from collections.abc import Iterator
 
@@ -13,6 +16,7 @@ from testbed.records.tables import RunTables
 def describe_saves(tables: RunTables) -> Iterator[str]:
     """Yields a line with the label that all saves of a script share, and a warning if saves in one
     row differ significantly. Yields nothing for an experiment."""
+    # For each save, `runs_before` has the number of the last run that was stored before it.
     if not (runs_before := tables.manifest.get("script", {}).get("runs_before")):
         return
     cells = cell_conditions.read_conditions(tables)
@@ -20,11 +24,16 @@ def describe_saves(tables: RunTables) -> Iterator[str]:
     if label is not None and not other_labels:  # then the table has no column for it
         yield f"label:   {label}"
     if difference := find_differing_saves(tables, runs_before):
-        _, index, metric, saves = difference
+        _, cell_index, metric, saves = difference
+        # Name the row by the settings in which it differs from the other rows.
         settings = row_settings.find_varied([*map(row_settings.make_naming_row, cells.values())])
-        own = settings[[*cells].index(index)]
+        cell_settings = settings[[*cells].index(cell_index)]
         row = row_settings.format_settings(
-            {name: own[name] for name in row_settings.list_differing(settings) if name in own}
+            {
+                name: cell_settings[name]
+                for name in row_settings.list_differing(settings)
+                if name in cell_settings
+            }
         )
         yield (
             f"saves {saves[0]} and {saves[1]} differ significantly in "

@@ -1,6 +1,10 @@
 """Summarizes each of the user's thresholds over its cells: its title, its verdicts and its remedy.
 
 `verdicts/bounds/thresholds.py` tests each cell, and each row has the results in its field `bounds`.
+
+A *bound* is such a threshold, and a stored verdict's `part` is the bound's name. A *remedy* is
+advice on how to decide an open (inconclusive) verdict. A *scope* is a record of the claim and of
+how one cell measured it.
 """
 
 from collections import Counter
@@ -22,7 +26,8 @@ class CellVerdict(NamedTuple):
     """The verdict on a bound in one cell."""
 
     name: str
-    """The protocol. Without a `row`, this names the whole configuration."""
+    """The name of the protocol. If there is no `row` in the results table, this describes all
+    settings of the cell."""
     entry: Mapping[str, Any]
     """The bound's entry in the `row`. It has at least the `verdict`."""
     verdict: Verdict | None = None
@@ -67,8 +72,8 @@ def name_verdict(entry: Mapping[str, Any]) -> str:
 def summarize_bounds(
     rows: Sequence[Row], verdicts: Sequence[Verdict], swept: Sequence[str] = ()
 ) -> Iterator[BoundSummary]:
-    """Yields a summary of each bound over its cells. Stored `verdicts` overrule the verdicts in the
-    rows."""
+    """Yields a summary of each bound over its cells. Stored `verdicts` take precedence over the
+    verdicts in the rows. `swept` lists the settings that a sweep varied."""
     cells_by_bound: dict[str, list[CellVerdict]] = {each.part: [] for each in verdicts}
     if any(row.get("bounds") for row in rows):
         for row, settings in zip(rows, row_settings.find_varied(rows, swept), strict=True):
@@ -94,7 +99,8 @@ def summarize_bounds(
 def _attach_verdicts(cells: Sequence[CellVerdict], stored: Sequence[Verdict]) -> list[CellVerdict]:
     """Returns the cells with their verdicts, followed by the verdicts that have no cell, such as
     those on configurations that did not run."""
-    # Each trial of a sweep numbers its cells from 0. Rows and verdicts both follow the trials.
+    # A sweep runs one experiment per parameter value, and each numbers its cells from 0. So several
+    # verdicts may have the same number. They are in the same order as their rows.
     by_number: dict[int | None, list[Verdict]] = {}
     for verdict in stored:
         for detail in verdict.details or [{}]:
@@ -102,14 +108,14 @@ def _attach_verdicts(cells: Sequence[CellVerdict], stored: Sequence[Verdict]) ->
     names_cells = all(verdict.details for verdict in stored)  # the oldest stored verdicts do not
     attached = []
     for cell in cells:
-        if waiting := by_number.get(cell.row.get("cell", -1) if cell.row else -1):
-            verdict = waiting.pop(0)
+        if unassigned := by_number.get(cell.row.get("cell", -1) if cell.row else -1):
+            verdict = unassigned.pop(0)
             cell = cell._replace(verdict=verdict)
             if verdict.verdict != cell.entry["verdict"]:  # an older version decided differently
                 cell = cell._replace(entry={"verdict": verdict.verdict}, row=None)
         if cell.verdict or names_cells:
             attached.append(cell)
-    for verdict in (each for waiting in by_number.values() for each in waiting):
+    for verdict in (each for unassigned in by_number.values() for each in unassigned):
         series = verdict.details[0].get("series") if verdict.details else None
         name = series or wording.name_part(verdict, stored, title="").strip(" ()")
         name = name or verdict.conditions.get("protocol", "")

@@ -1,4 +1,9 @@
-"""Writes the sentence that names the cheapest configuration that meets the user's thresholds."""
+"""Writes the sentence that names the cheapest configuration that meets the user's thresholds.
+
+`cheapest.measures` has the cost metric that decided, followed by the load if that broke a tie. It
+is empty if only one configuration meets the thresholds. `has_open_competitor` says that a
+configuration whose verdict is still open (inconclusive) might be a better choice.
+"""
 
 from testbed.evaluation.effects.cheapest_cell import MBIT, PEAK_MBIT, Cheapest
 from testbed.evaluation.effects.compared_measures import Measure
@@ -7,19 +12,20 @@ from testbed.evaluation.rows.cell_row import Row
 
 
 def describe_cheapest(cheapest: Cheapest) -> str:
-    """Returns the sentence for the headline and for plots, which names the threshold."""
+    """Returns the sentence for the prose summary and for plots, which names the threshold."""
     first, *others = cheapest.row["bounds"]
     threshold = "all bounds" if others else first["bound"]
     if not cheapest.measures:
         return _describe_only_passing(cheapest, threshold)
     costs = _describe_costs(cheapest)
+    # A mean load in Mbit/s is followed by its peak.
     if cheapest.measures[0].figure.metric == MBIT and PEAK_MBIT in cheapest.row:
         peak = figures.number(figures.figure(PEAK_MBIT).mean(cheapest.row).value)
         costs += f" ({peak} sent at the peak)"
     clauses = [f"the cheapest that meets {threshold} is {cheapest.name}, with {costs}"]
     if len(cheapest.measures) > 1:
         clauses.append("load breaks the tie where costs do not differ significantly")
-    return _mention_faults(cheapest, "; ".join([*clauses, *_list_reservations(cheapest)]))
+    return _mention_faults(cheapest, "; ".join([*clauses, *_list_caveats(cheapest)]))
 
 
 def describe_cheapest_briefly(cheapest: Cheapest) -> str:
@@ -29,7 +35,7 @@ def describe_cheapest_briefly(cheapest: Cheapest) -> str:
         return _describe_only_passing(cheapest, threshold)
     text = f"the cheapest configuration that meets {threshold} is {cheapest.name}"
     text += f", with {_describe_costs(cheapest)}"
-    if reservations := _list_reservations(cheapest):
+    if reservations := _list_caveats(cheapest):
         text += f", although {' and '.join(reservations)}"
     return _mention_faults(cheapest, text)
 
@@ -43,7 +49,7 @@ def _mention_faults(cheapest: Cheapest, text: str) -> str:
     return f"under the same faults, {text}" if cheapest.faults_vary else text
 
 
-def _list_reservations(cheapest: Cheapest) -> list[str]:
+def _list_caveats(cheapest: Cheapest) -> list[str]:
     reservations = []
     if ties := cheapest.ties:
         subject = ties[0] if len(ties) == 1 else f"{len(ties)} others"

@@ -1,11 +1,17 @@
-"""Describes a user's claim in full, with the terms that the testbed has added to it.
+"""Describes a user's claim in full, with the conditions under which the testbed tested it.
 
-The plots and JUnit take their words from `word_claim`. So do the screen and the page, except that
-they print a threshold as an inequality, with `format_threshold`.
+`word_claim` puts a claim into words for the plots and JUnit. The terminal and the HTML report use
+it too, except that they print a threshold as an inequality, with `format_threshold`.
 
     rounds_to_all <= 10      at most 10 rounds to all, in 95% of the runs
     reached_all >= 99.9%     all hosts reached in at least 99.9% of the runs
     seconds_to_all < 1.5     under 1.5 s to all, in 95% of the runs, with rounds of 0.5 s
+
+A `Bound` is a parsed claim. It is about a growth rate (`grows`), a comparison with a `baseline`, or
+a numeric limit. A limit applies to the mean (`of_mean`), or must be met by the fraction `share` of
+the runs. `bound.keeps(x)` says whether the value x meets it, and `bound.cells` selects the
+configurations. A metric `is_share` if it is a fraction, and is a "run_share" if it is 0 or 1 in
+each run.
 """
 
 import re
@@ -30,8 +36,9 @@ class _Quantity(NamedTuple):
     """The words for a metric that reads well after a number, as in "at most 10 rounds to all"."""
 
     unit: str
-    """`{s}` ends a plural."""
+    """The unit, in which `{s}` is the placeholder for the plural ending."""
     rest: str = ""
+    """The words after the unit, such as "to all"."""
     statistic: str = ""
     """A word that precedes the number, such as "median"."""
 
@@ -49,7 +56,8 @@ _UNITS_BY_PREFIX = {
     "core_packets": "core packet{s}",
     "core_bytes": "core byte{s}",
 }
-"""The name of a metric with such a prefix continues with the `rest` of its quantity."""
+"""The unit of a metric whose name has such a prefix. The remainder of the name follows the unit, so
+`rounds_to_all` becomes "rounds to all"."""
 _QUANTITIES = {
     "traffic": _Quantity("message{s}", "per host"),
     "traffic_to_last": _Quantity("message{s}", "per host"),
@@ -72,7 +80,8 @@ _NAMES_IN_SECONDS = {
     "max_stable_lateness": "lateness in max seconds",
     "median_stable_lateness": "lateness in median seconds",
 }
-"""The other times whose columns are in milliseconds, although claims are in seconds."""
+"""The names of further metrics that the results table shows in milliseconds, although claims give
+them in seconds."""
 _NAMES = {"reached_all": "all hosts reached", **{name: name for name in PERCENTILES}}
 """The other metrics whose column heading does not suit a sentence."""
 _GROWTH_SUBJECTS = {
@@ -80,7 +89,7 @@ _GROWTH_SUBJECTS = {
     **{name: f"{name} seconds" for name in PERCENTILES},
     **{f"seconds_to_p{percent}": f"mean seconds to {percent}%" for percent in (50, 95, 99)},
 }
-"""The metrics that have another name before a growth rate."""
+"""The names that these metrics get in a claim about a growth rate."""
 _STATISTICS = ("t_ave", "max_stable_latency", "median_stable_latency")
 """The other metrics that are named after a statistic, which "mean" must not precede."""
 _SYMBOLS = {"at least": ">=", "over": ">", "at most": "<=", "under": "<", "=": "="}
@@ -100,26 +109,26 @@ def word_claim(scopes: Sequence[Mapping[str, Any]], sizes: Sequence[int] = ()) -
     measured (see `describe_scope`). `sizes` are the host counts over which a growth rate was
     tested."""
     bound = Bound(**scopes[0]["claim"])
-    terms = [*_list_terms(bound, scopes)]
+    qualifiers = [*_list_qualifiers(bound, scopes)]
     if bound.grows:
         span = [f"over {_format_range([f'{nodes:,}' for nodes in sizes])} hosts"] if sizes else []
-        return ", ".join([f"{_name_subject(bound)} = {bound.grows}", *terms, *span])
-    whole = _OF_PERCENTILE if bound.metric in PERCENTILES else "on average"
+        return ", ".join([f"{_name_subject(bound)} = {bound.grows}", *qualifiers, *span])
+    averaging = _OF_PERCENTILE if bound.metric in PERCENTILES else "on average"
     if bound.baseline:
-        return ", ".join([_describe_comparison(bound), whole, *terms])
+        return ", ".join([_describe_comparison(bound), averaging, *qualifiers])
     if limits_share_of_runs(bound):
-        return ", ".join([_describe_share_of_runs(bound), *terms])
-    runs = whole if bound.of_mean else f"in {_format_percent(bound.share)} of the runs"
-    return ", ".join([_describe_numeric_bound(bound), runs, *terms])
+        return ", ".join([_describe_share_of_runs(bound), *qualifiers])
+    runs = averaging if bound.of_mean else f"in {_format_percent(bound.share)} of the runs"
+    return ", ".join([_describe_numeric_bound(bound), runs, *qualifiers])
 
 
 def format_threshold(scopes: Sequence[Mapping[str, Any]]) -> str:
     """Returns a numeric bound as the title of its verdicts, such as "mean rounds to all <= 12, at
     40% loss". `scopes` are those of `word_claim`."""
     bound = Bound(**scopes[0]["claim"])
-    terms = [*_name_cells(bound.cells, "for"), *_list_terms(bound, scopes)]
+    qualifiers = [*_name_cells(bound.cells, "for"), *_list_qualifiers(bound, scopes)]
     if limits_share_of_runs(bound):
-        return ", ".join([_describe_share_of_runs(replace(bound, cells="")), *terms])
+        return ", ".join([_describe_share_of_runs(replace(bound, cells="")), *qualifiers])
     quantity, is_share = _find_quantity(bound), traits(bound.metric).is_share
     subject, unit = _name_metric(bound), ""
     if not (is_share or quantity or bound.metric in _NAMES_IN_SECONDS):
@@ -133,14 +142,14 @@ def format_threshold(scopes: Sequence[Mapping[str, Any]]) -> str:
         limits.append(f"{_SYMBOLS[word]} {bound.formula or number}")
     inequality = f"{' and '.join(limits)} {unit}".rstrip() if limits else "without a limit"
     if not bound.of_mean:
-        terms.insert(0, f"in {_format_percent(bound.share)} of the runs")
+        qualifiers.insert(0, f"in {_format_percent(bound.share)} of the runs")
     elif bound.metric in PERCENTILES:
-        terms.insert(0, _OF_PERCENTILE)
+        qualifiers.insert(0, _OF_PERCENTILE)
     elif _is_named_after_statistic(bound):
-        terms.insert(0, "on average")
+        qualifiers.insert(0, "on average")
     else:
         subject = f"mean {subject}"
-    return ", ".join([f"{subject} {inequality}", *terms])
+    return ", ".join([f"{subject} {inequality}", *qualifiers])
 
 
 def _is_named_after_statistic(bound: Bound) -> bool:
@@ -155,7 +164,7 @@ def limits_share_of_runs(bound: Bound) -> bool:
     return is_binary and not bound.of_mean and bound.keeps(0) != bound.keeps(1)
 
 
-def _list_terms(bound: Bound, scopes: Sequence[Mapping[str, Any]]) -> Iterator[str]:
+def _list_qualifiers(bound: Bound, scopes: Sequence[Mapping[str, Any]]) -> Iterator[str]:
     """Yields phrases on the hosts that were counted, the time window and the length of a round."""
     if hosts := _list_distinct(scopes, "counted_hosts"):
         yield " or ".join(hosts)
@@ -212,9 +221,9 @@ def _describe_numeric_bound(bound: Bound) -> str:
         is_one = bool(limits) and limits[-1][1] == 1 and not bound.formula
         text = quantity.format(amount, is_one=is_one)
     else:
-        head, unit = _name_without_unit(bound), _name_unit(bound.metric)
-        has_unit = _includes_unit(head, bound.metric)
-        text = f"{head} {amount}" if has_unit else f"{head} {amount} {unit}".rstrip()
+        name, unit = _name_without_unit(bound), _name_unit(bound.metric)
+        has_unit = _includes_unit(name, bound.metric)
+        text = f"{name} {amount}" if has_unit else f"{name} {amount} {unit}".rstrip()
     return " ".join([text, *_name_cells(bound.cells, "for")])
 
 
@@ -272,8 +281,8 @@ def _name_without_unit(bound: Bound) -> str:
     return bound.metric.replace("_", " ") if is_scaled else _name_metric(bound)
 
 
-def _includes_unit(head: str, metric: str) -> bool:
-    return "/s" in head or " per round" in head or _name_unit(metric) in head.lower().split()
+def _includes_unit(name: str, metric: str) -> bool:
+    return "/s" in name or " per round" in name or _name_unit(metric) in name.lower().split()
 
 
 def _name_unit(metric: str) -> str:
@@ -304,8 +313,8 @@ def _format_percent(fraction: float) -> str:
 
 
 def describe_growth_test(verdict: Verdict) -> str:
-    """Returns a note on the sizes and the growth that a growth rate which holds was tested against;
-    "" for other verdicts."""
+    """For a claimed growth rate that holds, returns a note on the tested sizes and on the faster
+    growth that the data rule out. Returns "" for other verdicts."""
     sizes = [f"{each['nodes']:,}" for each in verdict.details if each.get("is_tested")]
     if not (sizes and verdict.verdict in wording.HELD):
         return ""
@@ -315,10 +324,13 @@ def describe_growth_test(verdict: Verdict) -> str:
 
 def summarize_verdicts(verdicts: Sequence[Verdict]) -> Iterator[str]:
     """Yields a sentence for each claim and range of sizes."""
-    for alike in group_by(verdicts, describe_claim):
+    for same_claim in group_by(verdicts, describe_claim):
         clauses = []
-        for same in group_by(alike, wording.word):
-            word, names = wording.word(same[0]), [each.details[0]["series"] for each in same]
-            verb = word if same[0].verdict in wording.HELD else f"is {word}"
+        for same_outcome in group_by(same_claim, wording.word):
+            word, names = (
+                wording.word(same_outcome[0]),
+                [each.details[0]["series"] for each in same_outcome],
+            )
+            verb = word if same_outcome[0].verdict in wording.HELD else f"is {word}"
             clauses.append(f"{verb} for {join_or_count(names, 'series')}")
-        yield f"{describe_claim(alike[0])}, {', and '.join(clauses)}"
+        yield f"{describe_claim(same_claim[0])}, {', and '.join(clauses)}"

@@ -2,6 +2,11 @@
 
 The terminal, the HTML report and the published pages all show these rows. They say "reproduced"
 instead of "holds", which would read like a verdict on the lecture's claim.
+
+A *limit* is a condition under which one of the lecture's claims stops holding, such as loss in
+bursts. Its *control* is the same experiment without that condition, and its *remedy* is a change
+that should counteract it. Each limit has three tests: that the lecture's claim `FAILS`, that the
+measurement matches our `PREDICTION`, and that the claim holds in the `CONTROL`.
 """
 
 import math
@@ -31,7 +36,8 @@ _IF_OPEN = {
 class RemedyResult:
     remedy: remedies.Remedy
     rows: tuple[tuple[str, str, str], ...]
-    """The effect and the cost: a label, and the figures without the remedy and with it."""
+    """One row for the remedy's effect, and one for its cost. Each has a label, the mean without the
+    remedy, and the mean with it."""
     reason: str
     """Why there are no rows."""
     headings = ("Without (95% CI)", "With (95% CI)")
@@ -49,8 +55,8 @@ class LimitResult:
 
     @property
     def experiments(self) -> list[str]:
-        of_remedy = [self.remedy.remedy.experiment] if self.remedy else []
-        return [*dict.fromkeys([*self.limit.experiments, *of_remedy])]
+        remedy_experiments = [self.remedy.remedy.experiment] if self.remedy else []
+        return [*dict.fromkeys([*self.limit.experiments, *remedy_experiments])]
 
 
 @dataclass(frozen=True)
@@ -119,8 +125,8 @@ def _make_result(
         if row.verdict == REFUTED:
             refuted.append(_IF_REFUTED[test])
         elif row.verdict not in (SUPPORTED, VERIFIED):
-            is_obstructed = row.blocked or not row.runs
-            undecided.append(row.reasons[0] if is_obstructed else _IF_OPEN[test])
+            is_untestable = row.blocked or not row.runs
+            undecided.append(row.reasons[0] if is_untestable else _IF_OPEN[test])
     status = REPRODUCED
     if refuted:
         status = NOT_REPRODUCED
@@ -133,11 +139,11 @@ def _make_result(
         measured = _format_mean(figures["measured"], figures["low"], figures["high"])
         expected = f"{figures['expected']:.{_choose_digits(figures['measured'])}f}"
     control = tests[CONTROL].measured
-    of_control = f"{control:.{_choose_digits(control)}f}" if math.isfinite(control) else "-"
+    control_text = f"{control:.{_choose_digits(control)}f}" if math.isfinite(control) else "-"
     return LimitResult(
         limit,
         status,
-        (limit.lecture_text, measured, expected, of_control),
+        (limit.lecture_text, measured, expected, control_text),
         tuple(dict.fromkeys(refuted or undecided)),
         remedy,
     )

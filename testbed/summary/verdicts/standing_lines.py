@@ -1,5 +1,16 @@
 """Describes the `Standing` of a built-in claim, which is its overall result: what was shown, what
-decided it, and what to do next."""
+decided it, and what to do next.
+
+A claim consists of *parts*, and each `row` is the verdict on one part under one set of conditions.
+The `title_parts` are those that the claim's main statement requires. A standing's `deciding`
+verdicts determine its result. Of these, `held` are the ones that hold, and `failed` are refuted or
+open (inconclusive).
+
+`own` is the name of a user's protocol that was tested in place of the lecture's. A verdict's
+`shown` is a sentence on what the runs showed. A verdict is `blocked` if its runs allow no
+conclusion, and is `from_model` if it comes from a round-based model instead of the protocol's code.
+A part `needs_sizes` if it is about growth with the number of hosts.
+"""
 
 import math
 from collections.abc import Iterable, Sequence
@@ -44,14 +55,14 @@ def format_title(standing: Standing) -> str:
     growth = [r for r in growth if r.part in standing.title_parts and r.conditions.get("sizes")]
     if not standing.holds:
         return standing.claim.title
-    reach = describe_reach_limit(standing)
+    reliability_note = describe_reach_limit(standing)
     if not growth:
-        return standing.claim.title + (f" ({reach})" if reach else "")
+        return standing.claim.title + (f" ({reliability_note})" if reliability_note else "")
     main = wording.select_emulated(growth) or growth
     simulated = [row for row in growth if row not in main]
     further = f"; simulated: {_format_size_ranges(simulated)}" if simulated else ""
-    if reach:
-        further += f"; {reach}"
+    if reliability_note:
+        further += f"; {reliability_note}"
     return f"{standing.claim.title} ({_format_size_ranges(main)} hosts{further})"
 
 
@@ -93,7 +104,8 @@ def describe_partial_results(standing: Standing) -> list[str]:
     others = [row for row in standing.rows if not row.from_model and row not in held]
     sentences = list_shown_texts(standing, others)
     for row in held:
-        # A registered summary names the lecture's protocol.
+        # The part's predefined summary names the lecture's protocol, so it does not suit a user's
+        # protocol.
         summary = row.summary if standing.own else wording.summarize_part(row, parts.get(row.part))
         if text := row.shown or summary:
             sentences.append(_append_conditions(standing, row, text))
@@ -105,9 +117,15 @@ def describe_partial_results(standing: Standing) -> list[str]:
 def explain_missing_verdict(standing: Standing) -> list[str]:
     """Returns the reasons why the claim as a whole has no verdict."""
     untested = [row for row in standing.rows if row.verdict == NOT_RUN]
-    outside = [row for row in untested if row.assumption and row.part in (ALL, *standing.missing)]
-    outside = [row for row in outside if not claim_standing.lacks_sizes(standing.claim, row)]
-    reasons = [row.skipped for row in outside[:1]]
+    # `ALL` marks a verdict on the whole claim, and `skipped` is the reason why a part was not
+    # tested.
+    unmet_assumptions = [
+        row for row in untested if row.assumption and row.part in (ALL, *standing.missing)
+    ]
+    unmet_assumptions = [
+        row for row in unmet_assumptions if not claim_standing.lacks_sizes(standing.claim, row)
+    ]
+    reasons = [row.skipped for row in unmet_assumptions[:1]]
     if standing.one_size:
         return [*reasons, ONE_SIZE]
     if not (reasons or standing.held):
@@ -160,7 +178,8 @@ def list_findings(standing: Standing, rows: Sequence[Verdict]) -> list[str]:
 
 
 def describe_other_constants(standing: Standing) -> list[str]:
-    """Returns a line for each constant in which a user's protocol differs from the lecture's."""
+    """Returns a line for each part that a user's protocol fails without affecting the overall
+    result. Such a part predicts a constant that is specific to the lecture's protocol."""
     return [
         _append_conditions(
             standing,
@@ -174,8 +193,8 @@ def describe_other_constants(standing: Standing) -> list[str]:
 
 def suggest_remedy(standing: Standing, *, of_validation: bool = True) -> str:
     """Returns what the user can do about a refuted or open claim; "" if there is no advice. More
-    runs are suggested only if nothing else blocks a verdict. With `of_validation`, the advice
-    spells out the option to type."""
+    runs are suggested only if nothing else blocks a verdict. If the claim was tested by `testbed
+    validate` (`of_validation`), the advice spells out the option to type."""
     if not (failed := standing.failed):
         return ""
     first = failed[0]
@@ -217,8 +236,8 @@ def _format_measurement(row: Verdict) -> str:
 
 
 def _append_conditions(standing: Standing, row: Verdict, text: str) -> str:
-    alike = [other for other in standing.rows if other.from_model == row.from_model]
-    return wording.name_part(row, alike, title=text)
+    same_source = [other for other in standing.rows if other.from_model == row.from_model]
+    return wording.name_part(row, same_source, title=text)
 
 
 def _suggest_more_sizes(standing: Standing, row: Verdict, *, as_option: bool) -> str:

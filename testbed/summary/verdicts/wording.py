@@ -1,4 +1,14 @@
-"""Formats verdicts as words and numbers, for the terminal and for pages."""
+"""Formats verdicts as words and numbers, for the terminal and for pages.
+
+A claim consists of *parts*, and each `row` is the verdict on one part under one set of conditions.
+A claim's *standing* is its overall result. A *bound* is a user's threshold, and its verdicts have
+the claim `BOUND`.
+
+A verdict's `evidence` says whether it was emulated or simulated, and its `margin` is the range of
+values for which the part holds. `own` is the name of a user's protocol that was tested in place of
+the lecture's. `shown` is a sentence on what the runs showed. A `check` tests the testbed itself,
+and cannot refute a claim. A verdict is `blocked` if its runs allow no conclusion.
+"""
 
 import math
 from collections import Counter
@@ -33,7 +43,7 @@ OPEN = claim_standing.IS_OPEN
 
 HELD = (SUPPORTED, VERIFIED)
 WORDS = {SUPPORTED: "holds", VERIFIED: "holds", INCONCLUSIVE: "open"}
-"""People read one word for each outcome. Files and `--json` have the verdict's own name."""
+"""The word that is displayed for each verdict. Files and `--json` use the stored values instead."""
 
 STANDINGS = {
     claim_standing.HOLDS: "hold",
@@ -46,12 +56,12 @@ STANDINGS = {
     claim_standing.NOT_JUDGED: "were not tested",
     claim_standing.WAS_NOT_RUN: "were not run",
 }
-"""The summary of the verdicts on all parts of a claim, in words for one claim and for several."""
+"""Maps each standing, which is worded for one claim, to its wording for several claims."""
 
 
 def name(row: Verdict, rows: Sequence[Verdict]) -> str:
-    """Returns a name that tells a verdict from the other `rows`: `C1 form`, or for a bound
-    `seconds_to_all at most 10`."""
+    """Returns a name that distinguishes a verdict from the other `rows`. It is the claim's ID and
+    the part's name, or for a bound a text such as `seconds_to_all at most 10`."""
     named = name_part(row, rows)
     if row.own:
         return f"{row.own}, as {row.claim} {named}"
@@ -62,10 +72,14 @@ def name_part(row: Verdict, rows: Sequence[Verdict], *, title: str | None = None
     """Returns the name of the claim's part that a verdict is about, or `title` if given. If `rows`
     has other verdicts on that part, it adds the evidence and conditions that tell this one
     apart."""
-    alike = [other for other in rows if (other.claim, other.part) == (row.claim, row.part)]
-    same = [_align_conditions(row, other) for other in alike if other.evidence == row.evidence]
-    source = [SOURCE.get(row.evidence, row.evidence)] if len(same) < len(alike) else []
-    label = ", ".join(filter(None, [*source, distinguishing_conditions(row.conditions, same)]))
+    same_part = [other for other in rows if (other.claim, other.part) == (row.claim, row.part)]
+    same_evidence = [
+        _align_conditions(row, other) for other in same_part if other.evidence == row.evidence
+    ]
+    source = [SOURCE.get(row.evidence, row.evidence)] if len(same_evidence) < len(same_part) else []
+    label = ", ".join(
+        filter(None, [*source, distinguishing_conditions(row.conditions, same_evidence)])
+    )
     title = row.part if title is None else title
     return f"{title} ({label})" if label else title
 
@@ -122,24 +136,25 @@ def describe_measurement(row: Verdict, words: str) -> str:
     if "{note}" in words and row.notes:
         text = words.format(note=row.notes[0])
     else:
-        own = words and "{note}" not in words
-        text = words.replace("{}", "{:.3g}") if own else f"{row.unit}: {{:.3g}}"
-        place = text[text.index("{") : text.index("}") + 1]
-        text = text.format(row.measured) + _describe_allowed_values(row.margin, place)
+        has_value_template = words and "{note}" not in words
+        text = words.replace("{}", "{:.3g}") if has_value_template else f"{row.unit}: {{:.3g}}"
+        number_format = text[text.index("{") : text.index("}") + 1]
+        text = text.format(row.measured) + _describe_allowed_values(row.margin, number_format)
     return f"{text[0].upper()}{text[1:]}."
 
 
-def summarize_part(row: Verdict, registered: Part | None) -> str:
+def summarize_part(row: Verdict, definition: Part | None) -> str:
     """Returns the line for a part that holds, see `Part.summary`; "" if it has none or does not
     hold."""
-    if registered is None or row.verdict not in HELD:
+    if definition is None or row.verdict not in HELD:
         return ""
-    if "{note}" in registered.summary and not row.notes:
+    if "{note}" in definition.summary and not row.notes:
         return ""
     note = row.notes[0] if row.notes else ""
+    # Claims about loss assume 50%. Emulated runs state the loss that was measured instead.
     loss = "half" if row.achieved_loss_ratio is None else f"{row.achieved_loss_ratio:.1%} of"
     figures = {"value": row.measured, "predicted": row.predicted, "note": note, "loss": loss}
-    return row.summary or registered.summary.format(**figures)
+    return row.summary or definition.summary.format(**figures)
 
 
 def format_means_by_size(row: Verdict) -> dict[str, str]:
@@ -153,19 +168,19 @@ def format_means_by_size(row: Verdict) -> dict[str, str]:
     return {f"{n:,}": f"{means[n]:,.{0 if means[n] >= 10 else 1}f}" for n in shown}
 
 
-def explain_verdict(row: Verdict, registered: Part | None, name: str) -> str:
+def explain_verdict(row: Verdict, definition: Part | None, name: str) -> str:
     """Returns sentences on what a verdict found. `name` distinguishes its part of the claim from
     the other parts."""
-    if row.verdict not in HELD or registered is None:
+    if row.verdict not in HELD or definition is None:
         # `Part.says` is worded for a part that holds, and the reason may be another number.
         return " ".join(
             [f"{name}. {describe_measurement(row, '')}", *map(_make_sentence, row.reasons)]
         )
-    text = describe_measurement(row, registered.says)
-    text = f"{_make_sentence(row.shown)} {text}" if row.shown and registered.needs_sizes else text
-    if registered.by_size and (means := format_means_by_size(row)):
+    text = describe_measurement(row, definition.says)
+    text = f"{_make_sentence(row.shown)} {text}" if row.shown and definition.needs_sizes else text
+    if definition.by_size and (means := format_means_by_size(row)):
         sizes_text = (
-            f"{registered.by_size}: {join_or_count([*means.values()])} for "
+            f"{definition.by_size}: {join_or_count([*means.values()])} for "
             f"{join_or_count([*means])} hosts"
         )
         return f"{_make_sentence(sizes_text)} {text}"
@@ -186,8 +201,8 @@ def describe_margin(row: Verdict) -> str:
     if row.margin is None:
         return ""
     low, high = row.margin
-    keeps_rule = low < row.low and row.high < high
-    if row.claim != BOUND and row.verdict in (REFUTED, INCONCLUSIVE) and keeps_rule:
+    is_within_margin = low < row.low and row.high < high
+    if row.claim != BOUND and row.verdict in (REFUTED, INCONCLUSIVE) and is_within_margin:
         return "see the reason"
     if math.isinf(low):
         return f"at most {format_number(high)}"
@@ -199,12 +214,12 @@ def describe_margin(row: Verdict) -> str:
     return f"{format_number(low)} to {format_number(high)}"
 
 
-def _describe_allowed_values(margin: Interval | None, place: str) -> str:
-    """Returns a clause such as `; the claim allows 2 to 3`; "" without a range of values. `place`
-    is the format of a number, such as `{:.3g}`."""
+def _describe_allowed_values(margin: Interval | None, number_format: str) -> str:
+    """Returns a clause such as `; the claim allows 2 to 3`; "" without a range of values.
+    `number_format` is the format of a number, such as `{:.3g}`."""
     if margin is None or math.isclose(*margin, rel_tol=1e-6):
         return ""
-    low, high = (place.format(end) for end in margin)
+    low, high = (number_format.format(end) for end in margin)
     if math.isinf(margin.low):
         return f"; the claim allows at most {high}"
     return f"; the claim allows {low} {'or more' if math.isinf(margin.high) else f'to {high}'}"
@@ -278,22 +293,24 @@ def _is_too_sparse_to_show(standing: Standing) -> bool:
 
 def summarize_claims(rows: Sequence[Verdict]) -> str:
     """Returns one sentence on all claims: `12 claims hold; C2 and C5 were partly tested; C7 is
-    still open.` If there is only one claim, it also says what the runs showed against its title."""
+    still open.` If there is only one claim, it also says why that claim does not hold, if it does
+    not."""
     standings = registry.standings(rows)
     bounds = [row for row in rows if row.claim == BOUND]
     clauses = [count_bound_verdicts(bounds)] if bounds else []
-    for one, several in STANDINGS.items():
-        if names := [each.id for each in standings if each.word == one and not each.own]:
-            status = several if len(names) > 1 else claim_standing.LABELS.get(one, one)
+    for singular, plural in STANDINGS.items():
+        if names := [each.id for each in standings if each.word == singular and not each.own]:
+            status = plural if len(names) > 1 else claim_standing.LABELS.get(singular, singular)
             clauses.append(f"{join_or_count(names)} {status}")
     clauses += [claim_standing.describe_standing(each) for each in standings if each.own]
-    against = claim_standing.explain_standing(standings[0]) if len(standings) == 1 else []
-    return f"{'; '.join(clauses)}{': ' if against else ''}{'; '.join(against)}."
+    explanations = claim_standing.explain_standing(standings[0]) if len(standings) == 1 else []
+    return f"{'; '.join(clauses)}{': ' if explanations else ''}{'; '.join(explanations)}."
 
 
 def summarize_validation(rows: Sequence[Verdict]) -> str:
-    """Returns the answer of a validation: `Of 23 claims about gossip, 20 hold, none is refuted, and
-    3 were not run.` A few claims, or a user's protocols, are named as in `summarize_claims`."""
+    """Returns the summary of a validation: `Of 23 claims about gossip, 20 hold, none is refuted,
+    and 3 were not run.` A few claims, or a user's protocols, are named as in `summarize_claims`."""
+    # `testbed validate limits` has a summary of its own.
     if {row.claim for row in rows} == {cases.ID} and (limits := summarize_limits(rows)):
         return limits.headline
     standings = registry.standings(rows)
@@ -304,16 +321,17 @@ def summarize_validation(rows: Sequence[Verdict]) -> str:
         claim_standing.ONLY_IN_MODEL: claim_standing.JUDGED_IN_PART,
     }
     counts = Counter(counted_as.get(each.word, each.word) for each in standings)
-    always = [
+    always_listed = [
         claim_standing.HOLDS,
         *([] if counts[claim_standing.HOLDS_IN_PART] else [claim_standing.IS_REFUTED]),
     ]
+    # `one` and `several` are the wordings of a standing for one claim and for several.
     *others, last = (
         f"{counts[one]} {several if counts[one] > 1 else claim_standing.LABELS.get(one, one)}"
         if counts[one]
         else f"none {one}"
         for one, several in STANDINGS.items()
-        if counts[one] or one in always
+        if counts[one] or one in always_listed
     )
     answer = f"Of {len(standings)} claims about gossip, {', '.join(others)}, and {last}."
     if any(each.deciding for each in standings) and not select_emulated(rows):
@@ -341,6 +359,7 @@ def count_bound_verdicts(bounds: Sequence[Verdict]) -> str:
     else:
         clauses = [f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept"]
         clauses += [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
+    # If a cost is not a total, `cost_until` says when its count ended.
     if count_ends := {row.cost_until for row in bounds} - {""}:
         cost_until = count_ends.pop() if len(count_ends) == 1 else cost_period.RUN_END
         clauses.append(f"with a cost {cost_period.format_count_note(cost_until)}")

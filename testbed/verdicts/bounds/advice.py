@@ -1,4 +1,12 @@
-"""Estimates how many runs an open claim on a numeric limit needs, or how long they must be."""
+"""Estimates how many runs an open claim on a numeric limit needs, or how long they must be.
+
+A claim is *open* if its test is inconclusive. A `Bound` is a parsed claim, with the lower limit
+`least` and the upper limit `most`. `bound.keeps(x)` says whether x meets them. `bound.share` is the
+fraction of the runs that must do so. An `Arm` has the runs of one protocol under one set of
+conditions: all their `rows`, the `healthy` rows of the runs that are not void, and their settings
+in `cells`. A `Finding` is a test result, whose `doubts` say why it cannot confirm the claim. A
+`Flaw` is a reason why a measurement is unreliable.
+"""
 
 import math
 from collections.abc import Iterator
@@ -30,7 +38,8 @@ _MAX_ESTIMATED_RUNS = 100_000
 _MAX_ADVISED_RUNS_FOR_FRACTION, _MAX_ADVISED_RUNS_FOR_MEAN = 10_000, 100_000
 """If more runs are needed, the figure is close to its limit, and no command is suggested."""
 SAFETY_FACTOR_FOR_MEAN = 1.25
-"""The estimated number of runs would decide a claim only half of the time."""
+"""The estimated number of runs is multiplied by this factor, because it would decide a claim only
+half of the time."""
 
 
 # The fraction of the runs that meet a limit
@@ -86,6 +95,7 @@ def _suggest_runs(bound: Bound, met: Proportion, runs: int) -> Change | None:
         return Change("Add runs", {"repeats": math.ceil(needed * runs / met.trials)})
     if needed > _MAX_ADVISED_RUNS_FOR_FRACTION:
         return None
+    # `RESERVE` is a safety factor on the estimate.
     factor = more_runs_advice.RESERVE * needed / met.trials
     return Change("Add runs", more_runs_advice.scale_settings({"repeats": runs}, factor))
 
@@ -110,6 +120,7 @@ def advise_on_mean(
 ) -> tuple[Finding, Change | None]:
     """Adds to a finding that its independent `samples` are too few, and that about `needed` would
     decide it. Also returns the change that adds them; None if they are too many."""
+    # A metric has one value per run, or one per batch of runs that were counted together.
     is_per_run = metrics.load(bound.metric).OF == "run"
     runs = len(values) if is_per_run else len(cell.healthy)
     factor = max(needed / samples, SAFETY_FACTOR_FOR_MEAN)
@@ -163,7 +174,7 @@ def suggest_runs_from_interval(verdict: Verdict) -> Change | None:
     return Change("Add runs", settings) if settings else None
 
 
-# All tests
+# Advice for both fractions and means
 
 
 def explain_early_end(
@@ -171,6 +182,8 @@ def explain_early_end(
 ) -> Flaw:
     """Returns the flaw that `count` of `total` runs ended too early for a verdict. Its remedy makes
     the runs in `rows` longer. For a limit on a time, they need to last just past that limit."""
+    # `horizon_rounds` is a run's time limit, and `linger_rounds` is how long it continues after the
+    # last delivery.
     run = cell_conditions.read_conditions(tables)[rows["cell"].iloc[0]].run
     longest_rounds = rows["run"].map(outcomes.count_watched_rounds(tables)).max()
     rounds = 4 * math.ceil(max(run.horizon_rounds, longest_rounds))
@@ -192,7 +205,7 @@ def explain_early_end(
 
 
 def warn_of_percent_as_fraction(bound: Bound) -> Iterator[str]:
-    """Yields a note if the limit on a fraction looks like a percentage without its sign."""
+    """Yields a note if the limit on a fraction looks like a percentage without the % sign."""
     if bound.least is None:
         limit, looks_like_percent = bound.most, 1 <= (bound.most or 0) <= 100
     else:

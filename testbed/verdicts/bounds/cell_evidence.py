@@ -2,6 +2,10 @@
 
 These claims are growth rates and comparisons. The records become the fields `laws` (growth rates)
 and `comparisons` of the cell's row in the results table, where `user_claims` reads them.
+
+A `Bound` is a parsed claim. A `Flaw` is a reason why a measurement is unreliable, and an *obstacle*
+is a flaw that no runs of this cell could avoid. An `Arm` has the runs of one protocol under one set
+of conditions. The *horizon* is the time limit of a run.
 """
 
 from collections.abc import Iterator, Sequence
@@ -24,7 +28,8 @@ _INSTANT_HOPS = (
     "it forwards immediately, so it takes no time on links without delay; set access_delay_ms"
 )
 _DELAY_ROUNDS = 0.1
-"""The delay to suggest for a host's link. A much shorter one is negligible within a round."""
+"""The delay to suggest for a host's link, in rounds. A much shorter one is negligible within a
+round."""
 _STUCK_ROUNDS = 20
 """A multicast is stuck if it reached no new host for this many rounds, and for half of its run."""
 
@@ -67,6 +72,7 @@ def list_entries(
             "evidence": tables.evidence,
             "clock": host_clock.name_cell_clocks([conditions]),
             "during_spread": is_rate and kind == "dissemination",
+            # A protocol's timer whose period is so long that it never fired in these runs.
             "unfired_timer": next((flaw.timer for flaw in flaws if flaw.timer), ""),
             "timer_rounds": timer_rounds,
             "is_stuck": _is_stuck(tables, runs, timer_rounds),
@@ -84,9 +90,10 @@ def list_entries(
 
 
 def _serialize_flaws(flaws: Sequence[Flaw]) -> dict[str, Any]:
-    """Returns the flaws as plain values. `blocks` rule out any verdict, and `doubts` rule out only
-    support. `remedies` has the suggested numeric settings, which can be combined across cells by
-    taking the largest values. The first remedy of any other kind is the `change`."""
+    """Returns the flaws as plain values. `blocks` are the reasons against any verdict, and `doubts`
+    are the reasons why the claim can be refuted but not confirmed. `remedies` has the suggested
+    numeric settings, which can be combined across cells by taking the largest values. The first
+    remedy of any other kind is the `change`."""
     numeric_settings: dict[str, Any] = {}
     other_change = None
     for change in filter(None, (flaw.remedy for flaw in flaws)):
@@ -108,12 +115,13 @@ def _is_stuck(tables: RunTables, runs: pd.DataFrame, timer_rounds: float) -> boo
     valid_runs = runs["run"][~runs["voided"].astype(bool)]
     ended = outcomes.tabulate_outcomes(tables).loc[valid_runs, "ended"]
     observed = outcomes.count_watched_rounds(tables)[ended.index[ended == outcomes.HORIZON]]
+    # `t_last` is the round of the last delivery.
     idle = observed - metrics.per_run(tables).set_index("run")["t_last"][observed.index]
     min_idle_rounds = max(_STUCK_ROUNDS, 2 * timer_rounds)
     return len(idle) > 0 and bool(((idle >= min_idle_rounds) & (idle >= observed / 2)).all())
 
 
 def _has_instant_hops(cell: Conditions) -> bool:
-    """Whether a hop can have no delay, check time or queue. Even a chain of all hosts then takes no
-    time, apart from CPU time."""
+    """Whether a hop can have no link delay, no time for validating the payload (`check_ms`), and no
+    queue. Even a chain of all hosts then takes no time, apart from CPU time."""
     return not (cell.delay_ms[0] or cell.run.check_ms or cell.has_queues)

@@ -1,6 +1,12 @@
 """Finds out whether a cell is unable to decide a user's claim, whatever its runs measured.
 
 For example, its workload may lack the claimed metric. `reliability` checks the measured figures.
+
+A `Bound` is a parsed claim. A `Flaw` is a reason why a measurement is unreliable or missing, and
+its remedy is a `Change` to the experiment. The `kind` of a run is "dissemination" (one multicast),
+"stream" (a series of them) or "saturated". A metric's `NEEDS` tests whether runs can have it,
+`TRACED` says that it comes from the agents' traces, and `OF` says whether it has a value per run or
+per batch of runs.
 """
 
 import math
@@ -39,6 +45,7 @@ def _explain_missing_rate(bound: Bound, cell: Conditions, batches: pd.DataFrame)
     has_values = batches.reindex(columns=[bound.metric, total]).notna().any()
     if not (is_rate and total and has_values[total]) or has_values[bound.metric]:
         return None
+    # Only a limit in packets per round can be converted into one per multicast.
     packets = 1.0 if bound.metric.endswith("packets_per_round") else math.nan
     reason = f"runs that end within a round have no {bound.metric}"
     return Flaw(reason, remedy=change_to_per_multicast(bound, total, packets))
@@ -107,6 +114,8 @@ def find_missing_metric(bound: Bound, cell: Conditions) -> Flaw | None:
         return None
     metric, kind = metrics.load(bound.metric), cell.run.kind
     needs, reason = metric.NEEDS, f"these runs have no {bound.metric}"
+    # Times to reach hosts, and core packets per multicast, need a multicast that spreads from a
+    # source.
     needs_spread = (
         traits(bound.metric).is_infinite_if_missed or bound.metric in CORE_TOTALS.values()
     )

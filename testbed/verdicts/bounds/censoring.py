@@ -1,9 +1,16 @@
 """Finds the runs that ended too early to tell whether they meet a limit (censored runs).
 
-The horizon is the time limit of a run. A fraction such as `residue` is tested as it stands at the
-horizon, which is the user's deadline. So is the cost of a stream whose protocol never stops. Their
-verdicts name the horizon. A time, or any other cost, could still have grown in a longer run. A run
-that ended before a fault does not show that the limit is met under that fault.
+The horizon is the time limit of a run. A fraction such as `residue` (the hosts that were never
+reached) is tested with its value at the horizon, which is the user's deadline. So is the cost of a
+stream whose protocol never stops. Their verdicts name the horizon. A time, or any other cost, could
+still have grown in a longer run. A run that ended before a fault does not show that the limit is
+met under that fault.
+
+A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
+`bound.keeps(x)` says whether x meets them. In `rows`, `censored` marks a run that was stopped with
+deliveries missing, `died_out` marks a multicast that stopped spreading by itself, and
+`faults_unplayed` counts the faults that had not begun. `noticed` is the fraction of the expected
+failure reports that hosts made. A run's end is `FIXED` if its length was set in advance.
 """
 
 import math
@@ -32,7 +39,7 @@ _TO_LAST_NOTICE = ("noticed", "seconds_to_last_notice")
 """Metrics that can grow until every host has noticed a failure."""
 SENDS_TO_ALL = "sends_to_last_infection"
 EARLY_SENDS = "most_early_sends"
-"""This metric covers only the first rounds by definition, so a later load cannot change it."""
+"""The most messages that a node sends in the first ln N rounds. Later rounds cannot change it."""
 STARTS = {"rounds_second_half": "rounds_to_half"}
 """For a time that does not start with the multicast, the metric that says when it starts."""
 _TO_LAST_DELIVERY = (
@@ -61,7 +68,7 @@ def mark_unfinished_runs(bound: Bound, rows: pd.DataFrame, tables: RunTables) ->
     """Returns the rows, with an infinite value in each run that lacks the event at which the
     bound's metric ends: the first or last notice of a failure, or the last infection.
 
-    A run that ends with its multicasts keeps the time of the last report that it has.
+    If a run has no fixed duration, it keeps the time of the last failure report that it recorded.
     """
     if bound.metric == SENDS_TO_ALL and SENDS_TO_ALL in rows:
         missing = (rows["hosts_missed"] > 0) & rows["traffic"].notna()
@@ -125,9 +132,9 @@ def count_from_start(
 
 
 def find_overestimates(metric: str, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
-    """Returns by how much a finite time may exceed that of the complete run. The horizon of a
-    stream leaves its last multicast the least time, so a missing delivery may still be faster than
-    the counted ones."""
+    """Returns by how much a finite time may exceed that of the complete run. When a stream is
+    stopped at its horizon, its last multicast has had the least time to spread. A delivery that is
+    still missing could therefore have had a lower latency than the recorded ones."""
     if not (traits(metric).mean_over == "deliveries" or traits(metric).is_infinite_if_missed):
         return pd.Series(0.0, rows.index)
     excess = rows[metric] - _count_observed_time(metric, rows, tables)
@@ -136,7 +143,8 @@ def find_overestimates(metric: str, rows: pd.DataFrame, tables: RunTables) -> pd
 
 
 def _count_observed_time(metric: str, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
-    """Returns how long each run went on after its last multicast, in the unit of a time."""
+    """Returns how long each run went on after its last multicast, in the unit of `metric` (seconds
+    or rounds)."""
     rounds = rows["run"].map(outcomes.count_watched_rounds(tables))
     return rounds * rows["round_s"] if metrics.load(metric).UNIT == "seconds" else rounds
 

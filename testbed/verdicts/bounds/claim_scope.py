@@ -1,4 +1,9 @@
-"""Records how a cell measured a claimed metric, so that the verdict can state its scope."""
+"""Records how a cell measured a claimed metric, so that the verdict can state its scope.
+
+A `Bound` is a parsed claim. The `kind` of a run is "dissemination" (one multicast), "stream" (a
+series of them) or "saturated". `cost_period` has the phrases that say when a count of messages
+ended. A host is *cut off* if it is running but has no path from the source.
+"""
 
 from typing import Any
 
@@ -16,7 +21,8 @@ from testbed.verdicts.bounds.cell_obstacles import find_missing_metric
 
 DURING_SPREAD = "measured during the spread"
 SATURATED = "once all hosts have the multicast"
-"""Programs compare these values of `window` in JSON, so they never change."""
+"""The values of the JSON field `window`, which says when a metric was measured. Users' scripts
+compare them, so they must not change."""
 FROM_SENDERS = ("core_crossings_per_round", "core_peak_mbit_per_second")
 """Metrics that are named after the core, but come from the senders' traces."""
 _STARTED_ONLY = "as a mean over the hosts that ran"
@@ -110,12 +116,14 @@ def _describe_hosts(bound: Bound, runs: pd.DataFrame) -> str:
 
 def _depends_on_round_length(metric: str, runs: pd.DataFrame, cell: Conditions) -> bool:
     """Whether the metric's value depends on the length of a round. Rates per second do, and so do
-    seconds unless the protocol forwards at once. Times and counts in rounds do if hops take time.
-    Always False for a program."""
+    seconds unless the protocol forwards messages without waiting for a round. Times and counts in
+    rounds do if hops take time. Always False for an external program."""
     if cell.is_program or not cell.rounds_s:
         return False
     if "second" in metrics.load(metric).UNIT:
         return is_rate(metric) or not ("forwarded_at_once" in runs and _forwards_at_once(runs))
+    # `engine` is set only for round-based models, which have no delays. `check_ms` is the time that
+    # a node takes to validate a payload.
     has_delay = not cell.engine and (cell.longest_delay_ms or cell.run.check_ms or cell.has_queues)
     return bool(has_delay) and not traits(metric).is_share
 

@@ -1,4 +1,5 @@
-"""The record of why a figure is unreliable, which all kinds of user claims share."""
+"""Defines the record of why a measured value (a *figure*) is unreliable. All kinds of user claims
+use it."""
 
 from dataclasses import dataclass
 from enum import Enum, auto
@@ -28,7 +29,8 @@ class Flaw:
     remedy: Change | None = None
     """The change to the experiment that removes the flaw; None if none is known."""
     timer: str = ""
-    """The description of a timer that never fired, if that is the reason."""
+    """The description of a protocol's timer that never fired because the runs were too short, if
+    that is the reason."""
 
 
 IGNORED_RATES = Flaw(

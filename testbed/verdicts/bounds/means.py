@@ -1,7 +1,14 @@
 """Tests a limit on a mean, such as `mean rounds_to_all <= 6`, with the test in `stats/betting.py`.
 
-The test allows for rare runs that the sample lacks, with values up to a cap. Without a cap, no
-number of runs could confirm an upper limit. Loads have Student's t-test instead; see `is_load`.
+That *betting test* is nonparametric, and stays valid while runs are added. It allows for rare runs
+that the sample lacks, with values up to a cap. Without a cap, no number of runs could confirm an
+upper limit. Loads have Student's t-test instead; see `is_load`.
+
+A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
+`bound.keeps(x)` says whether x meets them. An `Arm` has the runs of one protocol under one set of
+conditions: all their `rows`, the `healthy` rows of the runs that are not void, and their settings
+in `cells`. A `Finding` is a test result. Its `blocks` are reasons against any verdict, and its
+`doubts` are reasons why the claim can be refuted but not confirmed.
 """
 
 import math
@@ -36,7 +43,8 @@ from testbed.verdicts.selection import Arm
 from testbed.verdicts.verdict import ALPHA, Finding
 
 _MIN_CAP_ROUNDS = 40
-"""The default time limit. A shorter one must not make a claim easier to confirm."""
+"""The lowest cap on a time, which equals the default time limit of a run. Otherwise a shorter time
+limit would make a claim easier to confirm."""
 _CAP_FACTOR = 20
 """Without a time limit or a range, a rare run is assumed to be at most this many times the limit.
 The needed runs grow in proportion to it."""
@@ -79,6 +87,8 @@ def evaluate_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, 
     finding, mean = replace(finding, blocks=()), float(values.mean())
     if math.isinf(mean):  # `check_unfinished_values` gives the reason
         return finding, None
+    # `lateness` is the time that the testbed may have added to a value, for example by polling.
+    # `omitted` is the time that it may lack, because virtual time ignores the links' rates.
     lateness = lateness_by_row = pd.Series(0.0, values.index)
     if bound.metric in cell.rows:
         lateness_by_row = timing_errors.find_lateness(bound.metric, cell.healthy, tables)
@@ -161,7 +171,7 @@ def check_unfinished_values(bound: Bound, cell: Arm, tables: RunTables) -> Itera
     if count := is_short.sum():
         flaw = advice.explain_early_end(bound, rows[is_short], count, len(rows), tables)
         yield replace(flaw, bias=bias)
-    if rows["faults_unplayed"].any():
+    if rows["faults_unplayed"].any():  # some runs ended before a fault began
         yield Flaw(reliability.BEFORE_FAULT, Bias.UNREPRESENTATIVE)
 
 
@@ -206,6 +216,7 @@ def evaluate_values(
     """Adds the test's result to a finding, and returns the change that would decide it if it is
     open. `values` are finite, and the true ones may be lower by up to `lateness`.
     `extremes` is their range, if they are not values of the bound's metric."""
+    # Runs that shared their random faults are averaged into one sample.
     draws = np.array(fault_draws.label_runs(tables, values.index))
     highest: Floats = np.asarray(values.groupby(draws).mean(), float)
     lowest: Floats = np.asarray((values - lateness).groupby(draws).mean(), float)
@@ -235,12 +246,15 @@ def _test_limits(
         sides.append((replace(bound, least=None), bound.most, highest, lowest, *extremes))
     if bound.least is not None:
         sides.append((replace(bound, most=None), bound.least, lowest, highest, *extremes[::-1]))
+    # For each one-sided limit, `worse` and `better` are the samples at their least and most
+    # favourable. `best` and `worst` are the extremes that any run could have.
     for side, limit, worse, better, best, worst in sides:
         if side.keeps(best) == side.keeps(worst):  # no run can be on the other side
             met.append(_TestResult(0.0, 0) if side.keeps(best) else _TestResult(1.0))
             violated.append(_TestResult(float(side.keeps(best))))
             continue
-        # At the end of the range, a single run on the other side moves the mean off the limit.
+        # If the limit equals an extreme, no run can lie beyond it. A single run that differs from
+        # the limit then proves that the mean differs too.
         is_met = limit == worst and any(map(side.keeps, worse))
         is_violated = limit == best and not all(map(side.keeps, better))
         met.append(_TestResult(0.0, 0) if is_met else _apply_betting_test(worse, limit, worst, 1))

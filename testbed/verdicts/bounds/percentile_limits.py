@@ -1,10 +1,17 @@
 """Tests a limit on a percentile of all deliveries, such as `p99 <= 1 s`.
 
 That claim says that at most 1% of the deliveries take longer. Runs may differ in their number of
-deliveries, so each gets the score `allowed + (late - allowed * due) / capacity`, where `capacity`
-is the most deliveries that a run can have. The mean score is at most `allowed` exactly if the
-pooled fraction of late deliveries is, and `means` tests that. A run with `capacity` deliveries
-scores its own fraction.
+deliveries, so each gets the score `allowed + (late - allowed * due) / capacity`, where `allowed` is
+that 1%, `due` is the run's number of expected deliveries, `late` is how many of them exceeded the
+limit, and `capacity` is the most deliveries that a run can have. The mean score is at most
+`allowed` exactly if the pooled fraction of late deliveries is, and the module `means` tests that. A
+run with `capacity` deliveries scores its own fraction.
+
+A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`. An `Arm` has
+the runs of one protocol under one set of conditions: all their `rows`, the `healthy` rows of the
+runs that are not void, and their settings in `cells`. A `Finding` is a test result. Its `blocks`
+are reasons against any verdict, and its `doubts` are reasons why the claim can be refuted but not
+confirmed.
 """
 
 import math
@@ -43,7 +50,9 @@ def evaluate_percentile(
         return finding, None
     fraction, runs = PERCENTILES[bound.metric].fraction, latencies["run"]
     allowed = fraction if bound.most is None else round(1 - fraction, 9)
-    # Each latency lies between these ends, and a verdict must hold for both.
+    # Each true latency lies between `earliest_s` and `latest_s`, and a verdict must hold for both.
+    # Polling may have added time, and virtual time omits the delay of rate limits. For a missing
+    # delivery, `at_least_s` is the time until the run ended.
     earliest_s = latencies["at_least_s"] - polling.find_waits(tables, bound.metric, runs)
     omitted_s = omitted_delay.find_omitted_delays(tables, bound.metric, runs)
     latest_s = latencies["seconds"] + omitted_s
@@ -85,6 +94,7 @@ def _count_capacity(cell: Conditions, runs: pd.Index[int], tables: RunTables) ->
     """Returns the most deliveries that a run of the cell can have, including runs that are unlike
     the recorded `runs`. It leaves out the hosts that every run lacks."""
     multicasts = arrival_times.count_multicasts(tables)[runs]
+    # If the network is partitioned, a source can reach at most the hosts of the largest side.
     possible = multicasts * played_faults.count_largest_side(tables)[runs]
     if possible.nunique() == 1 and not _may_spare_a_run(cell):
         return float(possible.max())
@@ -96,8 +106,10 @@ def _count_capacity(cell: Conditions, runs: pd.Index[int], tables: RunTables) ->
 
 
 def _may_spare_a_run(cell: Conditions) -> bool:
-    """Returns whether a fault may take deliveries from most runs, but not from a rare one."""
+    """Returns whether a fault may reduce the number of expected deliveries in most runs, but not in
+    a rare one. That is so if it may kill a stream's source at random, or may not occur at all."""
     for fault in cell.faults:
+        # With the `policy` "any", a fault on nodes (not `of_network`) may hit a source.
         may_stop_source = fault.policy == "any" and not fault.record.of_network
         if cell.run.kind == "stream" and may_stop_source and not fault.follows_source:
             return True

@@ -1,6 +1,9 @@
 """Suggests changes to an experiment that would decide a user's open claim.
 
 Numeric limits, growth rates and comparisons all use these. `remedy_text.py` turns them into advice.
+
+A claim is *open* if its test is inconclusive. A `Bound` is a parsed claim, with the lower limit
+`least` and the upper limit `most`. A *rate* is a load per round or second.
 """
 
 import math
@@ -29,7 +32,8 @@ class Change(NamedTuple):
     """The new values. Those of `nodes` are added to the existing sizes."""
     experiment: str = ""
     claim: str = ""
-    """The claim to test instead of the open one. Another experiment tests only this claim."""
+    """The claim to test instead of the open one. If `experiment` is set, that experiment tests only
+    this claim."""
     replaces: str = ""
     """The name of the open claim, if the experiment stays the same."""
     adds_cells: bool = False
@@ -84,7 +88,8 @@ def change_to_latency_experiment(
 
 
 def find_total_for_rate(metric: str) -> str:
-    """Returns the metric that counts packets per multicast at the same place; "" if none does."""
+    """Returns the metric that counts packets per multicast at the same routers or links as the rate
+    `metric`; "" if none does."""
     if metric.startswith("core_"):
         return "added_core_packets"
     if metric.startswith("between_"):
@@ -97,7 +102,8 @@ def find_total_for_rate(metric: str) -> str:
 
 def suggest_skipping_clock(cell: Conditions, runs: pd.DataFrame) -> Change | None:
     """Returns the change to virtual time if some of a cell's runs are void because the machine was
-    too slow. Returns None for a program, and for a cell that already uses virtual time."""
+    too slow. Returns None for an external program, and for a cell that already uses virtual
+    time."""
     were_late = "causes" in runs and runs["causes"].str.contains(void_reasons.LATE).any()
     if cell.is_program or cell.skips_idle_time or not were_late:
         return None

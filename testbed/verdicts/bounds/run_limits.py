@@ -3,6 +3,13 @@
 Each run either meets the limit or violates it, so the test is the exact binomial test. A run whose
 outcome is unknown, for example because it ended too early, counts against the verdict. A run that
 has no value of the metric for another reason is excluded, and a note counts it.
+
+A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
+`bound.keeps(x)` says whether x meets them. `bound.share` is the fraction of the runs that must do
+so. An `Arm` has the runs of one protocol under one set of conditions: all their `rows`, the
+`healthy` rows of the runs that are not void, and their settings in `cells`. A `Finding` is a test
+result. Its `blocks` are reasons against any verdict, and its `doubts` are reasons why the claim can
+be refuted but not confirmed.
 """
 
 import math
@@ -41,7 +48,7 @@ class _Runs:
     with_value: pd.DataFrame
     """The valid runs that have a value of the metric."""
     known_values: list[float]
-    """The values that are certain to be on their side of the limit."""
+    """The values for which it is certain whether they meet the limit."""
     uncertain: pd.DataFrame
     """The other runs with a value. They ended too early, or are counted in the next two fields."""
     lateness_s: pd.Series[float]
@@ -70,6 +77,7 @@ def evaluate_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, 
     # The undecided runs are the slow ones, so they cannot be left out. A verdict must hold however
     # they would have ended, and it reports the fraction that is least favourable to it.
     undecided = runs.total - met.trials
+    # If runs shared their random faults, `draws` is the number of independent samples; otherwise 0.
     draws = fault_draws.count_shared(tables, runs.with_value["run"]) if runs.total else 0
     lowest = estimate_share(met.successes, runs.total, draws)
     highest = estimate_share(met.successes + undecided, runs.total, draws)
@@ -78,6 +86,7 @@ def evaluate_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, 
     measured: Proportion | None = highest if p_refute <= ALPHA else lowest
 
     flaws = []
+    # `cell.blocks` lists other reasons against a verdict, such as that no run is valid.
     if not runs.total and not cell.blocks(least=1):
         flaws.append(Flaw(f"{cell.protocol} N={nodes}: these runs have no {bound.metric}"))
     if undecided and is_open:
@@ -91,6 +100,7 @@ def evaluate_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, 
         reason, change = advice.advise_on_fraction(bound, met, draws, cell.runs, conditions)
         doubts = (reason,)
 
+    # If a cost is not a total, this says when its count ended.
     cost_until = ""
     if display(bound.metric).cost:
         cost_until = cost_period.find_count_end(tables, runs.valid, conditions)
@@ -174,6 +184,7 @@ def _list_data_gaps(bound: Bound, runs: _Runs, met: Proportion, tables: RunTable
         yield f"{excluded} of {len(valid)} runs have no {bound.metric}, and are excluded"
     lateness_metric = timing_errors.LATENESS_METRICS.get(bound.metric)
     if lateness_metric and met.successes < met.trials:
+        # These programs use the Maelstrom protocol, whose messages the testbed relays.
         maelstrom_runs = valid[valid["run"].isin(program_runs.list_maelstrom_runs(tables))]
         if maelstrom_runs[lateness_metric].isna().any():
             yield (

@@ -3,6 +3,10 @@
 Cells with equal conditions are pooled, except for a mean, because each cell has its own interval in
 the results table. A script can save several kinds of run under equal conditions, such as single
 multicasts and streams, and these are never pooled.
+
+A `Bound` is a parsed claim, and `bound.mean` says that it limits a mean. An `Arm` has the runs of
+one protocol under one set of conditions, with their measurements in `rows` and their settings in
+`cells`. The `kind` of a run is "dissemination" (one multicast), "stream" or "saturated".
 """
 
 from collections.abc import Sequence
@@ -63,6 +67,7 @@ def _split_by_kind(bound: Bound, arm: Arm, tables: RunTables) -> list[Arm]:
     baseline = cell_obstacles.get_extra_protocol(tables)
     parts = [part for part in parts if cell_choice.is_about(bound, part.cells[0], baseline)]
     with_metric = [part for part in parts if _has_metric(bound, part, tables)]
+    # `EARLY_SENDS` covers only the first rounds of a multicast, so it is not a steady load.
     is_load = traits(bound.metric).kind in ("rate", "peak") and bound.metric != EARLY_SENDS
     if is_load and "saturated" in map(_get_kind, with_metric):
         # A script sends one rumor to set up its saturated runs, and that run is not a measurement.
@@ -74,7 +79,9 @@ def _split_by_kind(bound: Bound, arm: Arm, tables: RunTables) -> list[Arm]:
     if kind.nunique() == 1:
         return parts
     names: list[str] = [name for name in ("kind", "sources") if name in arm.conditions]
-    if len(parts) > 1 and not bound.mean:  # verdicts on means have a fixed set of columns
+    # Name the kind of run in each verdict. Verdicts on means cannot add it, because they are
+    # exported with a fixed set of columns.
+    if len(parts) > 1 and not bound.mean:
         names.append("kind")
     return [_add_settings_to_conditions(part, names) for part in parts]
 
@@ -97,8 +104,10 @@ def _has_metric(bound: Bound, part: Arm, tables: RunTables) -> bool:
     is_empty = bound.metric not in rows or rows[bound.metric].isna().all()
     if (is_empty and not is_void) or cell_obstacles.find_missing_metric(bound, part.cells[0]):
         return False
-    # In a saturated run, every host has the message from the start.
+    # In a saturated run, every host has the message from the start, so it cannot measure how a
+    # multicast spreads.
     metric = traits(bound.metric)
+    # These metrics give the fraction of successful runs or deliveries, or count hosts.
     is_delivery = metric.kind in ("run_share", "delivery_share") or metric.counts_hosts
     needs_spread = bound.metric == "traffic_to_last" or (is_delivery and not bound.mean)
     return not (needs_spread and _get_kind(part) == "saturated")

@@ -2,7 +2,14 @@
 
 A `Bound` is a parsed claim; see `testbed.experiment.expect.expectations`. Each one is tested on its
 own, with the error rate `ALPHA`, for each protocol, size and set of conditions. This module chooses
-the test, and leaves the claim open if a flaw of the figure could have caused the result.
+the test, and leaves the claim open (inconclusive) if a flaw of the measurement could have caused
+the result.
+
+A bound has the lower limit `least` and the upper limit `most`. An `Arm` has the runs of one
+protocol under one set of conditions, with their measurements in `rows` and their settings in
+`cells`. A `Finding` is a test result. Its `blocks` are reasons against any verdict, and its
+`doubts` are reasons why the claim can be refuted but not confirmed. A `Change` is a suggestion that
+would decide an open claim.
 """
 
 import math
@@ -38,14 +45,16 @@ from testbed.verdicts.verdict import ALPHA, INCONCLUSIVE, Finding, Verdict, deci
 _TABLE_LEVEL = 0.95
 """The confidence level of the intervals in the results table."""
 _verdict_cache: WeakKeyDictionary[RunTables, list[Verdict]] = WeakKeyDictionary()
-"""Both the results table and the list of verdicts call `evaluate`."""
+"""The results of `evaluate`, which is called both for the results table and for the list of
+verdicts."""
 
 
 def evaluate(tables: RunTables, summary: Sequence[Mapping[str, Any]] = ()) -> list[Verdict]:
     """Returns a verdict for each bound with a numeric limit, in each cell that it applies to.
 
-    The experiment's baseline is tested only against bounds that name it. If nothing else ran, the
-    other bounds stay open. The `details` of a verdict have a row for each of its cells.
+    A baseline protocol that ran only for comparison with a user's program is tested only against
+    bounds that name it. If nothing else ran, the other bounds stay open. The `details` of a verdict
+    have a row for each of its cells.
 
     `summary` has the rows of the results table. A verdict on a mean reports their interval, and a
     claim on a load that begins with "mean" stays open without them.
@@ -117,6 +126,7 @@ def _evaluate_cell(
             computed_limit["limit"] = bound.least if bound.most is None else bound.most
     finding, change = _test_with_flaws(bound, cell, tables, statistics)
     finding = replace(finding, notes=(*finding.notes, *advice.warn_of_percent_as_fraction(bound)))
+    # An obstacle prevents a verdict whatever was measured, for example a missing metric.
     if obstacle := cell_obstacles.find_obstacle(bound, tables, index):
         finding = replace(
             finding, measured=None, blocks=(obstacle.reason,), doubts=(), needed_runs=0
@@ -154,6 +164,7 @@ def _use_interval_of_table(
     verdict: Verdict, bound: Bound, finding: Finding, statistics: Mapping[str, Any]
 ) -> Verdict:
     """Returns a verdict on a mean or percentile with the same interval as the results table."""
+    # Only the sequential test of `means.py` (the betting test) records a cap on the values.
     has_betting_test = bool(finding.details) and "cap" in finding.details[0]
     if not (finding.measured and (bound.mean or has_betting_test or bound.metric in PERCENTILES)):
         return verdict

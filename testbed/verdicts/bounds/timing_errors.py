@@ -1,7 +1,11 @@
 """Finds the runs in which an error in the measured time could change a verdict.
 
-A time can be too long, because the testbed polls a program or relays its messages. It can also be
-too short, because virtual time ignores the links' rates.
+A time can be too long, because the testbed polls an external program or relays its messages. That
+added delay is called *lateness* here. It can also be too short, because virtual time ignores the
+links' rates.
+
+A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
+`bound.keeps(x)` says whether x meets them.
 """
 
 import pandas as pd
@@ -24,6 +28,8 @@ def find_lateness(metric: str, rows: pd.DataFrame, tables: RunTables) -> pd.Seri
     if LATENESS_METRICS.get(metric) in rows:
         return rows[LATENESS_METRICS[metric]].fillna(0)
     waits = polling.find_waits(tables, metric, rows["run"])
+    # A time may also be overestimated if a stream of multicasts was stopped with deliveries
+    # missing.
     return waits + censoring.find_overestimates(metric, rows, tables)
 
 

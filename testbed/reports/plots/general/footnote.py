@@ -1,5 +1,9 @@
 """Writes the footnote of the general plot: the sample size, the meaning of special marks, warnings
-about the comparison, and the conditions of the runs."""
+about the comparison, and the conditions of the runs.
+
+The *general plot* shows any metrics against any settings, with one point per cell. A cell's `row`
+is its row in the results table. The *horizon* is the time limit of a run.
+"""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -84,6 +88,8 @@ class Footnote:
         its runs, so they count once."""
         rows = {}
         for cell in self.plot.select_cells_showing(metric):
+            # A plot by router or subnet splits a cell into parts, which share one `conditions`
+            # object.
             rows[id(cell.conditions if cell.routers or cell.subnet else cell)] = cell.row
         return [*rows.values()]
 
@@ -101,6 +107,8 @@ class Footnote:
         found: set[Mismatch] = set()
         for name in {*self.plot.layout.y} & {*metrics.names()}:
             if rows := [cell.row for cell in self.plot.cells if name in cell.row]:
+                # The axis label already says if the measurement periods differ, or if a cost is
+                # partial, which means that its protocol was still sending when the count ended.
                 on_axis = {Mismatch.WINDOWS, Mismatch.PARTIAL_COST}
                 if equal_terms.rounds_distort(name, rows):
                     on_axis.add(Mismatch.ROUND_LENGTHS)
@@ -108,6 +116,8 @@ class Footnote:
         sentences = [
             f"Not all points are comparable: {each}." for each in Mismatch if each in found
         ]
+        # `SENDING` is the title of the panel for partial costs. The caller may ask for one panel
+        # that has both totals and partial costs.
         if any(comparable_parts.SENDING in each for each in self.plot.parts.values()):
             sentences.append(comparable_parts.FOOTNOTE)
         elif self.plot.layout.view._shares_cost_panel:
@@ -118,7 +128,9 @@ class Footnote:
         return sentences
 
     def _list_caveats_on_means(self, has_bars: bool) -> Iterator[str]:
-        """Yields sentences on rough or missing intervals, and on what the means leave out."""
+        """Yields sentences on unreliable or missing intervals, and on what the means leave out. A
+        point `is_rough` if it has too few runs for a useful interval, and `is_exact` if it is a
+        measured mean rather than a lower bound."""
         all_points = self.plot.points.values()
         if any(point.is_rough for point in all_points):
             yield "Pale bars: too few runs for a useful interval."
@@ -133,6 +145,7 @@ class Footnote:
             yield from (f"{capitalize(text)}." for text in (percentile_entries.MEANING, *reasons))
         if any(points.agreed_on_outdated_data(point.cell, point.metric) for point in all_points):
             yield "There is no time to agreement if the replicas agreed on outdated data."
+        # This metric counts the packets that cross the core while a multicast spreads.
         if load_metric.CROSSINGS in self.plot.layout.y:
             yield "Packets are counted until the last host is reached."
         if incomplete_metrics := [
@@ -141,6 +154,7 @@ class Footnote:
             if point.lacks_runs
         ]:
             yield f"Not every run has a value for {join_words(incomplete_metrics)}."
+        # Metrics `OF` a "batch" have one value for a group of runs that were counted together.
         if has_bars and any(
             point.mean.runs == 1 and metrics.load(point.metric).OF == "batch"
             for point in all_points
@@ -148,7 +162,9 @@ class Footnote:
             yield "A load that was counted once for all runs has no interval."
 
     def _explain_lower_bounds(self) -> Iterator[str]:
-        """Yields sentences on the arrows at points that are only lower bounds."""
+        """Yields sentences on the arrows at points that are only lower bounds. That happens if
+        virtual time ignored the links' rate limits (`omits_delay`), or if runs did not finish, for
+        example because they were stopped at the horizon (`is_stopped`)."""
         all_points = [point for point in self.plot.points.values() if not point.omits_delay]
         if len(all_points) < len(self.plot.points):
             yield "Arrows: times omit the delay of the ignored rates."
@@ -169,6 +185,7 @@ class Footnote:
     def _explain_layout(self) -> Iterator[str]:
         """Yields sentences on a metric that has no panel, on horizontal lines, and on the lines of
         claimed growth rates."""
+        # The metric that says how many hosts were reached gets no panel if no run missed a host.
         if name := self.plot.layout.omitted_reach:
             rows = (cell.row for cell in self.plot.cells if figures.has_result(cell.row))
             fraction = figures.figure(name).mean(next(rows)).value
@@ -182,7 +199,7 @@ class Footnote:
             yield growth_lines.FOOTNOTE
 
     def _explain_threshold_marks(self) -> Iterator[str]:
-        """Yields a sentence on the cheapest cell, and one on percentiles."""
+        """Yields a sentence on the cheapest cell that meets the thresholds, and on percentiles."""
         marked = (point.cell for point in self.plot.points.values() if math.isfinite(point.value))
         yield from (f"Framed: {cell.cheapest}." for cell in marked if cell.cheapest)
         if self.plot.percentiles:

@@ -22,7 +22,8 @@ from testbed.reports.plots.view import INK
 
 FOOTNOTE = "Pale lines: the claimed growth rate, fitted without the largest size."
 _DASHES = ((0, (1, 0.7)), (0, (2.5, 1)), (0, (3, 0.7, 1, 0.7)))
-"""In a legend, a solid line would look like the mark of a prediction."""
+"""The dash patterns. All lines are dashed, because in a legend a solid line would look like the
+symbol for a theoretical prediction."""
 
 
 class GrowthLine(NamedTuple):
@@ -32,15 +33,18 @@ class GrowthLine(NamedTuple):
     growth_rate: str
     cells: Sequence[PlotCell]
     values: dict[float, float]
-    """By the number of hosts, in the unit of the plot."""
+    """The fitted value for each number of hosts, in the unit of the plot."""
 
 
 def fit_lines(cells: Sequence[PlotCell], layout: Layout) -> Iterator[GrowthLine]:
-    """Yields a line for each claim and series, if the x axis has the size."""
+    """Yields a line for each claim and series, if the x axis shows the number of hosts."""
     if layout.kind != "lines" or layout.x != ("nodes",):
         return
     for metric in layout.y:
+        # A cell has `routers` if the plot has split it to show the load of single routers.
         whole_cells = [cell for cell in cells if cell.shows(metric) and cell.routers is None]
+        # The cells of a series agree in the settings that select the line (`hue`), its place on a
+        # colour scale (`shade`) and the panel (`col`).
         for series in group_cells(whole_cells, (*layout.hue, *layout.shade, *layout.col)).values():
             yield from _fit_series(series, metric)
 
@@ -48,6 +52,7 @@ def fit_lines(cells: Sequence[PlotCell], layout: Layout) -> Iterator[GrowthLine]
 def _fit_series(cells: Sequence[PlotCell], metric: str) -> Iterator[GrowthLine]:
     """Yields the fitted line of each growth rate that is claimed for a metric in a series of sizes.
     There is none if a mean is missing, is only a lower bound, or has no standard error."""
+    # A row stores the claimed growth rates under "laws", and the rate itself under "law".
     claims = (claim for cell in cells for claim in cell.row.get("laws", ()))
     for rate in dict.fromkeys(claim["law"] for claim in claims if claim["metric"] == metric):
         means = {
@@ -74,6 +79,7 @@ def choose_style(growth_rate: str, lines: Sequence[GrowthLine], colour: str) -> 
 
 def make_legend_entries(lines: Sequence[GrowthLine]) -> list[tuple[Line2D, str]]:
     return [
+        # `INK` is the neutral text colour, and `rename` applies the user's replacements of labels.
         (Line2D([], [], **choose_style(rate, lines, INK)), rename(f"claimed: {rate}"))
         for rate in dict.fromkeys(line.growth_rate for line in lines)
     ]

@@ -1,5 +1,9 @@
 """Finds the setting or metric that a user means by a name in `--x`, `--y`, `--hue`, `--col` or
-`--where`, and explains the mistake if there is none."""
+`--where`, and explains the mistake if there is none.
+
+`role` is always the name of that option, such as "hue". `--hue` selects the setting that gets one
+line per value, and `--col` the setting that gets one panel per value.
+"""
 
 import re
 from collections.abc import Sequence
@@ -27,13 +31,14 @@ _TIME_SERIES_NAMES = {
 
 def match_settings(cells: Sequence[PlotCell], name: str) -> list[str]:
     """Returns the settings that a name typed by the user may refer to. The name may be any key of
-    `--set` or `--over`."""
+    `--set`, or of a sweep's `--over`."""
     setting_names = [*dict.fromkeys(setting for cell in cells for setting in cell.settings)]
     # The results table calls `loss_ratio` "loss", which is also the name of a topology parameter.
     if name == "loss" and len(list_distinct_values(cells, name)) < 2:
         return ["loss_ratio"]
     if name in setting_names:
         return [name]
+    # A key may begin with its table in the experiment's TOML file, as in `run.repeats`.
     table, field = name.partition(".")[0], name.rpartition(".")[2]
     if fault_match := re.fullmatch(r"faults\.(\d+)\.\w+", name):
         index = int(fault_match[1])
@@ -71,6 +76,7 @@ def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
     ]
     varied_settings = find_multivalued_settings(cells)
     varied_matches = [setting for setting in matches if setting in varied_settings]
+    # This may suggest that a script give labels to its saved runs, to tell them apart.
     advice = advise_label([cell.row for cell in cells])
     varied_phrase = f"the runs vary {', '.join(varied_settings) or 'nothing'}{advice}"
     if name == "source" and not varied_matches and name not in matches:  # each fault has a `source`
@@ -106,6 +112,7 @@ def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
 
 def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str:
     """Returns the metric, or its equivalent in these cells. Raises `UsageError` if they lack it."""
+    # If these runs lack the metric but have an equivalent one, that is used instead.
     [name] = cell_summary.fit_metrics([name], [cell.row for cell in cells])
     measured_metrics = [
         metric for metric in metrics.names() if any(metric in cell.row for cell in cells)

@@ -1,5 +1,10 @@
 """Sets up the axes of the general plot: chooses linear or logarithmic scales, places the
-categories, and writes the axis labels."""
+categories, and writes the axis labels.
+
+The *general plot* shows any metrics against any settings, with one point per cell. A `Scale` has
+the range and ticks of an axis. Its `has_sizes` says that the ticks are numbers of hosts, and a
+logarithmic scale is linear from 0 to `linear_below`.
+"""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -108,9 +113,12 @@ class PlotWithAxes(PlotData):
     def _set_up_metric_axis(
         self, axes: Axes, axis_name: str, metric: str, panel_size: Sequence[float], part: str = ""
     ) -> None:
+        """Sets the range, scale and label of a metric's axis. If the metric has separate panels for
+        values that are not comparable, `part` is the title of this panel."""
         cells = self.parts[metric][part]
         label, unit = labels.describe_axis(metric, cells) if part else self._describe_axis(metric)
         metric_points = [self.points[metric, cell] for cell in cells]
+        # The axis must also cover the user's thresholds, and the percentiles that they limit.
         marked = self.list_bound_limits(metric)
         for values in self.percentiles.values():
             marked += (value for (name, _), value in values.items() if name == metric)
@@ -139,7 +147,8 @@ class PlotWithAxes(PlotData):
         marked: Sequence[float],
     ) -> scales.Scale:
         """Returns the scale of a metric that the user asked for, or else one that preserves the
-        shape of its growth with the setting on the x axis."""
+        shape of its growth with the setting on the x axis. `marked` has further values that the
+        axis must cover, such as thresholds."""
         values = [*filter(math.isfinite, (point.value for point in metric_points)), *marked]
         values += [point.predicted for point in metric_points if point.predicted > 0]
         lower_ends = [point.mean.low for point in metric_points]
@@ -148,7 +157,8 @@ class PlotWithAxes(PlotData):
             return self._make_log_scale(axis_name, quantity, scale, values, lower_ends)
         size_scales = [each for each in self.setting_scales.values() if each.has_sizes]
         if self.cells[0].subnet and scale.percent:
-            return scale.as_linear()  # otherwise one missed host would look like a bad subnet
+            # In a plot by subnet, a logarithmic axis would exaggerate a single missed host.
+            return scale.as_linear()
         if wanted == "linear" or not all(each.log for each in size_scales):
             return scale.as_linear()  # a logarithmic axis would make O(N) look like O(log N)
         if min(values, default=0) < 0:
@@ -160,7 +170,9 @@ class PlotWithAxes(PlotData):
             has_fraction = x_scale.percent or scale.percent
             for exponent in self._estimate_exponents(metric_points, setting):
                 if has_fraction and exponent > scales.SUPERLINEAR_EXPONENT:
-                    continue  # misses and times rise by orders of magnitude with the loss
+                    # Missed hosts and latencies rise by orders of magnitude with the loss
+                    # percentage, so they may need a logarithmic axis.
+                    continue
                 if exponent >= scales.LINEAR_GROWTH_EXPONENT:
                     if not x_scale.log:
                         return scale.as_linear()
@@ -169,7 +181,11 @@ class PlotWithAxes(PlotData):
         return scale
 
     def _estimate_exponents(self, metric_points: Sequence[Point], setting: str) -> Iterator[float]:
+        """Yields, for each line of the plot, the exponent with which the metric grows with a
+        setting."""
         by_cell = {point.cell: point for point in metric_points}
+        # These settings select the line (`hue`), its place on a colour scale (`shade`) and the
+        # panel (`col`).
         lines = group_cells([*by_cell], (*self.layout.hue, *self.layout.shade, *self.layout.col))
         for line in lines.values():
             yield scales.estimate_exponent([by_cell[cell] for cell in line], setting)

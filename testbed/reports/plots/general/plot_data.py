@@ -1,5 +1,11 @@
 """Computes what the general plot shows: its points, its series and their styles, and which of them
-go into each panel."""
+go into each panel.
+
+The *general plot* shows any metrics against any settings, with one point per cell. Its `Layout` has
+the metrics (`y`), and the settings that select the x position (`x`), the line (`hue`), the place on
+a colour scale (`shade`) and the panel (`col`). `layout.view` has the user's options. A dot plot
+lists categories on its y axis, and a trade-off plot shows one metric against another.
+"""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -65,9 +71,10 @@ class PlotData:
     cells: Sequence[PlotCell]
     layout: Layout
     predict: predictions.Predict | None
+    """Returns the mean that theory predicts; None if no predictions are drawn."""
     goal: Goal | None = None
     omitted_label_count: int = 0
-    """The number of labels such as "59 of 60" for which there was no room."""
+    """The number of labels such as "59 of 60" (finished runs) for which there was no room."""
     axis_notes: dict[str, None] = field(default_factory=dict)
     """Sentences for the footnote about the user's scales and axis labels, as an ordered set."""
     has_long_claims: bool = field(default=False, init=False)
@@ -93,9 +100,10 @@ class PlotData:
 
     @cached_property
     def parts(self) -> Mapping[str, Mapping[str, Sequence[PlotCell]]]:
-        """For each metric, the groups of cells whose values are comparable, by their title. Each
-        group gets its own panel. If the caller has fixed the number of panels, there is only one
-        group, and the axis label states the difference."""
+        """For each metric, the groups of cells whose values are comparable, by their title. For
+        example, the total cost of a protocol that stops is not comparable with the cost so far of
+        one that keeps sending. Each group gets its own panel. If the caller has fixed the number of
+        panels, there is only one group, and the axis label states the difference."""
         if self.layout.view.panels or self.layout.kind == "trade_off":
             return {name: {"": self.select_cells_showing(name)} for name in self.layout.y}
         split = partial(
@@ -174,6 +182,7 @@ class PlotData:
         return [] if self.has_long_claims else find_claims(panel.metric, panel.cells)
 
     def list_bound_limits(self, metric: str) -> list[float]:
+        """Returns the values of the user's thresholds on a metric, which are drawn as lines."""
         limits: list[float] = []
         for claim in find_claims(metric, self.cells):
             limits += chain(*map(list_lines, find_bounds(claim, self.cells).values()))

@@ -27,7 +27,8 @@ waits for its result. An example is `testbed.runner.workers.background.in_backgr
 DPI = 160
 PRINT_DPI = 400
 COMPRESSION = 3
-"""zlib's level for PNG. The usual 6 takes twice as long, and saves next to nothing."""
+"""zlib's level for PNG. The default level of 6 takes twice as long, and makes the files only
+slightly smaller."""
 LABEL_GAP = 4.0
 """The minimum distance between two labels of an axis, in pixels."""
 
@@ -49,13 +50,16 @@ def save(
 def render(
     figure: Figure, formats: Sequence[str], start_task: TaskStarter = nullcontext
 ) -> list[bytes]:
-    """Fixes the figure's layout, and returns the content of its file in each format."""
+    """Computes and freezes the figure's layout, and returns the content of its file in each
+    format."""
     FigureCanvasAgg(figure)  # it keeps its renderer, so texts are measured once for layout and PNG
     with style_context():
         use_unicode_powers(figure.axes)
         fonts.add_fallback_fonts(figure)
         if "pdf" in formats and fonts.has_postscript_font(figure):
-            mpl.rcParams["pdf.fonttype"] = 3  # matplotlib would embed it as if it were TrueType
+            # Use Type 3 fonts, because matplotlib would otherwise embed a PostScript font as if it
+            # were TrueType.
+            mpl.rcParams["pdf.fonttype"] = 3
         if engine := figure.get_layout_engine():
             # Compute the layout once. Otherwise each format would repeat that, which takes an
             # additional drawing pass.
@@ -72,12 +76,12 @@ def render(
 class _UnicodePowerFormatter(LogFormatterSciNotation):
     """Writes the powers on a logarithmic axis in Unicode, because the theme disables mathtext."""
 
-    RAISED = str.maketrans("-0123456789.", "⁻⁰¹²³⁴⁵⁶⁷⁸⁹˙")
+    SUPERSCRIPTS = str.maketrans("-0123456789.", "⁻⁰¹²³⁴⁵⁶⁷⁸⁹˙")
 
     def __call__(self, x: float, pos: int | None = None) -> str:
         text = super().__call__(x, pos).removeprefix(r"$\mathdefault{").removesuffix("}$")
         text = text.replace(r"\times", "\N{MULTIPLICATION SIGN}")
-        return re.sub(r"\^\{(.*?)\}", lambda power: power[1].translate(self.RAISED), text)
+        return re.sub(r"\^\{(.*?)\}", lambda power: power[1].translate(self.SUPERSCRIPTS), text)
 
 
 def use_unicode_powers(panels: Iterable[Axes]) -> None:
@@ -131,12 +135,14 @@ def _hide_overlapping_labels(axis: Axis, axis_name: str) -> None:
 def write_atomically(file: Path, write: Callable[[Path], object]) -> None:
     """Writes a file under another name until it is complete, so that a killed command leaves no
     truncated file. An existing file keeps its mode."""
-    if file.is_file() or not file.exists():  # a symbolic link stays, unless it leads to a device
+    # Follow a symbolic link, so that its target is replaced and the link remains. A target that is
+    # not a regular file, such as a device, must not be replaced.
+    if file.is_file() or not file.exists():
         file = file.resolve()
     partial_file = file.with_name(f".partial-{file.name}")
     try:
         write(partial_file)
-        with suppress(OSError):  # vfat has no modes
+        with suppress(OSError):  # FAT file systems have no permission bits
             if file.is_file():
                 shutil.copymode(file, partial_file)
         partial_file.rename(file)

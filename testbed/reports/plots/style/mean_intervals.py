@@ -42,7 +42,7 @@ def draw_intervals(
 
 def describe_run_counts(counts: Iterable[int], level: float | None = None) -> str:
     """Returns a phrase on the number of runs behind a plot's means: `Means of 8 or 10 runs`.
-    `level` is that of their intervals, if it shows some; single runs have none."""
+    `level` is the confidence level of the error bars, or None if the plot has none."""
     different = set(counts)
     if different == {1}:
         return "Single runs"
