@@ -8,7 +8,8 @@ main figures. Its `topic` says what the runs measure: a single multicast (`SINGL
 them, failure detection (`MEMBERS`), the agreement of `REPLICAS`, or only a load, in which case
 `topic.best` is None. The *coverage* (`shown.share`) is the fraction of success, such as the
 fraction of hosts reached, and `shown.is_whole` says whether it is 100%. A *partial* cost was
-counted only until the run ended, because the protocol never stops.
+counted only until the run ended, because the protocol never stops. The module `equal_terms` checks
+whether rows were measured in the same way.
 """
 
 import math
@@ -134,6 +135,8 @@ class Measure:
         return MISSED if has_misses else "not measured"
 
     def is_lower_bound(self, row: Row) -> bool:
+        """Returns whether the true value may exceed the row's mean, for example because many bytes
+        were still queued (a backlog) when the runs ended."""
         metric = self.figure.metric
         return equal_terms.is_lower_bound(metric, row) or equal_terms.omits_backlog(metric, row)
 
@@ -277,6 +280,7 @@ def choose_measures(rows: Sequence[Row], shown: Figures, *, has_misses: bool) ->
 
 def name_counted_hosts(rows: Sequence[Row]) -> str:
     """Returns the noun for the hosts that a multicast must reach, such as "live hosts"."""
+    # A "dropping" host is running, but a fault keeps it from forwarding payloads.
     if any(figures.hosts(state, row) for state in ("cut_off", "dropping") for row in rows):
         return "remaining hosts"
     return "live hosts" if any(map(figures.removed, rows)) else ALL_HOSTS
@@ -292,6 +296,7 @@ def _choose_multicast_measures(rows: Sequence[Row], shown: Figures) -> list[Meas
     if shown.topic is figures.MEMBERS:
         return [*found, *_choose_detector_measures(rows, shown, times=False)]
     loads = _choose_load_measures(rows, shown)
+    # `about_load` marks an experiment that measures a program's load instead of its latency.
     found = [*loads, *found] if all(row.get("about_load") for row in rows) else [*found, *loads]
     if cost and cost.metric in CORE_TOTALS.values():
         # A count of core packets treats large payloads and short announcements alike, so similar

@@ -43,6 +43,7 @@ def _name_load_period(metric: str, row: Row) -> str:
     # `cost_until` says when the packet count ended, and is empty if the costs are totals.
     if cell_row.is_stream(row) or cell_row.is_detector(row) or "cost_until" not in row:
         return ""
+    # `CROSSINGS` counts the packets that hosts sent to other subnets, until the last delivery.
     if metric == load_metric.CROSSINGS:
         return SPREADING
     if figures.is_saturated([row]):

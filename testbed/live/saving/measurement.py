@@ -71,8 +71,10 @@ class Measurement:
     bridges: frozenset[str] = frozenset()
     """The switches whose counters do not record where a packet came from."""
     label: str | float | None = None
-    """The label of the first save after the run."""
+    """The `label` argument of the first `Gossip.save` call after the run. The user passes it to
+    record a condition that the testbed does not track."""
     loss_periods: Sequence[LossPeriod] = ()
-    """The periods of link drop counts that overlap this run. They may also overlap other runs."""
+    """The packets that lossy links were offered and dropped, for each counting interval that
+    overlaps this run. An interval may also overlap other runs."""
     series: Sequence[load_series.Reading] = ()
     """The core load over time. It is valid only if `loads` is not empty."""

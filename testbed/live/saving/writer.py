@@ -96,6 +96,7 @@ def save(
             raise call_arguments.make_argument_error(
                 "name", name, "this name is reserved; choose another"
             )
+        # `draws` says whether to draw the plots.
         folder, draws = (
             call_arguments.check_path("results", results),
             call_arguments.check_flag("plots", plots),
@@ -240,6 +241,8 @@ class _MergedRuns:
     ) -> Checkpoints:
         """Returns the manifest and tables of all runs, in the form in which the runner holds an
         experiment's results before it writes them."""
+        # Cells whose networks differ get parameters that describe the differences. `derived` has
+        # the names of these parameters.
         cells, derived = saved_cells.distinguish_cells([*self._cells.values()])
         cells = saved_cells.complete_labels(cells)
         cells = [replace(c, run=replace(c.run, repeats=self._repeats[c.index])) for c in cells]

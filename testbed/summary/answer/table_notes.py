@@ -2,13 +2,18 @@
 
 A *row* has the summary statistics of one cell, and the `stated` rows are those that the text
 mentions. A *measure* is a metric that has a column. `lines` are comparisons between cells, with one
-*effect* (a change) per measure. A cost is *partial* if the protocol was still sending when the
+*effect* (a change) per measure. An effect's `shape` describes its trend, such as a growth rate or a
+peak, or says why nothing was tested. A cost is *partial* if the protocol was still sending when the
 count ended. `make_detail` makes a note that appears as a footnote of the given columns, or else
 only with `--details`.
 
 A table's `failed` cells missed hosts, and `swept` lists the settings that a sweep varied.
 `table.shown` has its main metrics, and their `topic` says what the runs measure. For example,
 `MEMBERS` is failure detection, and a topic without a `best` value is a load.
+`shown.is_whole(row)` says whether the success rate, such as the fraction of hosts reached, is 100%.
+
+A `Mismatch` is a reason why means are not comparable. `WINDOWS` means that loads were averaged over
+different periods, and `TIMER` that a protocol's slow timer makes a measured load unreliable.
 """
 
 from collections.abc import Iterator, Sequence

@@ -1,13 +1,15 @@
 """Formats verdicts as words and numbers, for the terminal and for pages.
 
 A claim consists of *parts*, and each `row` is the verdict on one part under one set of conditions.
-A claim's *standing* is its overall result. A *bound* is a user's threshold, and its verdicts have
-the claim `BOUND`.
+A claim's *standing* is its overall result. It lists the verdicts that determine this result
+(`deciding`), and the parts that the claim's main statement requires (`title_parts`). A *bound* is a
+user's threshold, and its verdicts have the claim `BOUND`.
 
 A verdict's `evidence` says whether it was emulated or simulated, and its `margin` is the range of
 values for which the part holds. `own` is the name of a user's protocol that was tested in place of
 the lecture's. `shown` is a sentence on what the runs showed. A `check` tests the testbed itself,
-and cannot refute a claim. A verdict is `blocked` if its runs allow no conclusion.
+and cannot refute a claim. A verdict is `blocked` if its runs allow no conclusion. If they violate
+an assumption of the claim, `assumption` names it.
 """
 
 import math
@@ -359,7 +361,7 @@ def count_bound_verdicts(bounds: Sequence[Verdict]) -> str:
     else:
         clauses = [f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept"]
         clauses += [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
-    # If a cost is not a total, `cost_until` says when its count ended.
+    # If a cost was not counted until the protocol stopped, `cost_until` says when the count ended.
     if count_ends := {row.cost_until for row in bounds} - {""}:
         cost_until = count_ends.pop() if len(count_ends) == 1 else cost_period.RUN_END
         clauses.append(f"with a cost {cost_period.format_count_note(cost_until)}")

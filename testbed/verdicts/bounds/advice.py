@@ -144,6 +144,8 @@ def explain_tie(bound: Bound, samples: Floats) -> Flaw:
     the limit, the remedy is the same limit on single runs."""
     if bound.metric in PERCENTILES:
         return Flaw("no number of runs can decide this tie; claim another limit or percentile")
+    # Some metrics are limited by their mean even without the word `mean`. `per_run` overrides
+    # that, so that the suggested claim limits single runs.
     per_run = can_limit_single_runs(bound.metric)
     has_run_values = per_run or metrics.load(bound.metric).OF == "run"
     if not (has_run_values and all(map(bound.keeps, samples))):
@@ -164,6 +166,8 @@ def _name_rare_run(bound: Bound) -> str:
 def suggest_runs_from_interval(verdict: Verdict) -> Change | None:
     """Returns the change of `repeats` that is likely to narrow the interval of a mean enough for a
     verdict; None if the mean is too close to its limit."""
+    # `needs` has the setting that would decide the claim, if the test has named one. `more_runs`
+    # is an estimate of the additional runs.
     if verdict.needs:
         return Change("Add runs", {"repeats": verdict.needs["repeats"]})
     interval = Interval(verdict.low, verdict.high)

@@ -41,6 +41,8 @@ def list_entries(
     baseline. The record says why the cell's figure may be unreliable, and what would help.
     `forwards_at_once` means that the protocol forwards without waiting for a round."""
     conditions = cell_conditions.read_conditions(tables)[cell]
+    # The protocol that the testbed added for comparison with a user's program. A claim applies to
+    # it only if the claim names it.
     baseline = cell_obstacles.get_extra_protocol(tables)
     protocol, kind = conditions.protocol, conditions.run.kind
     bounds = [
@@ -68,6 +70,7 @@ def list_entries(
             "bound": str(bound),
             "metric": bound.metric,
             "law": bound.grows,
+            # For a metric such as `rounds_to_reach`, the fraction of the hosts to reach.
             "hosts": bound.hosts,
             "evidence": tables.evidence,
             "clock": host_clock.name_cell_clocks([conditions]),

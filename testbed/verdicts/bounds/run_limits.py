@@ -100,7 +100,7 @@ def evaluate_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, 
         reason, change = advice.advise_on_fraction(bound, met, draws, cell.runs, conditions)
         doubts = (reason,)
 
-    # If a cost is not a total, this says when its count ended.
+    # If a cost was not counted until the protocol stopped sending, this says when the count ended.
     cost_until = ""
     if display(bound.metric).cost:
         cost_until = cost_period.find_count_end(tables, runs.valid, conditions)
