@@ -8,6 +8,7 @@ A `Replicate` is the record of one run. Its `order` is the start command for the
 run's number (`run`), protocol and seed.
 """
 
+import pickle
 from collections.abc import Sequence
 from inspect import signature
 
@@ -15,13 +16,11 @@ import pandas as pd
 
 from agents import registry
 from agents.runtime import endless
-from agents.runtime.watchdog import Hung
 from testbed.experiment.plan import virtual_time
 from testbed.experiment.plan.replicates import Replicate
 from testbed.experiment.plan.void_reasons import FAILED, VoidReason
+from testbed.experiment.probes import dry_run
 from testbed.experiment.programs import catalog
-from testbed.simulator.sandbox import captured_output
-from testbed.simulator.sandbox.watchdog import time_limit
 lazy from testbed.simulator.events.engine import Simulation, StandstillError
 lazy from testbed.simulator.events.unicast_paths import Network
 
@@ -59,23 +58,22 @@ def _is_users_protocol_in_real_time(replicate: Replicate) -> bool:
     )
 
 
-@captured_output.capture_output()
 def _does_simulation_stall(replicate: Replicate) -> bool:
     """Simulates a run without its faults, and returns whether endless events at one instant keep
-    the clock from advancing."""
+    the clock from advancing. A protocol that fails or hangs is left to the emulated run."""
     order, network = replicate.order, Network(replicate.cell.graph())
-    # Take the fields of the start command that `Simulation` accepts as parameters.
     arguments = order._arguments(signature(Simulation).parameters)
     arguments["sources"] = order.sources if order.messages else []
     arguments["max_events"] = endless.max_emulated_events(network.nodes)
-    try:
-        with time_limit():
+
+    def simulate() -> bool:
+        try:
             simulation = Simulation(network, registry.load(order.protocol), **arguments)
-            # Simulate as long as the emulated run lasted. `first_ns` is the time of its first
-            # multicast.
             simulation.advance(order.first_ns + replicate.stop_ns - replicate.start_ns)
-    except StandstillError:
-        return True
-    except Hung, Exception:  # the emulated run reports the protocol's errors
+        except StandstillError:
+            return True
         return False
-    return False
+
+    # In this process, the protocol could change the variables of a script's modules.
+    answer = dry_run.read_from_child(simulate)
+    return bool(answer and pickle.loads(answer))

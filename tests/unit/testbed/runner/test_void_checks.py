@@ -4,6 +4,7 @@ import pandas as pd
 import pytest
 
 from testbed import experiment
+from testbed.experiment import fresh_imports
 from testbed.experiment.plan.replicates import replicates
 from testbed.runner import void_checks
 
@@ -34,6 +35,17 @@ def test_only_answers_without_end_or_delay_void_a_run(tmp_path, answers, setting
     runs = void_checks.make_run_table([run], make_events("tick", *["send"] * 100))
     assert [*runs["voided"]] == [is_void]
     assert runs["reasons"][0].startswith("the load was limited by the machine") == is_void
+
+
+def test_the_checks_leave_the_variables_of_a_users_modules_unchanged(tmp_path):
+    (tmp_path / "senders.py").write_text("SEEN = {}")
+    code = PROTOCOL.format(answers="(senders.SEEN.setdefault(sender, 0))")
+    (path := tmp_path / "mine.py").write_text(f"import senders{code}")
+    (cell,) = experiment.load("latency", settings=[f"protocol={path}", "nodes=4"]).cells
+    (run,) = replicates(1, iter([1]), 0, cell, 1, round_s=0.1)
+    run.stop_ns = 300_000_000
+    void_checks.make_run_table([run], make_events("tick", *["send"] * 100))
+    fresh_imports.check_variables(cell.protocol_source)  # as a script's next `start_gossip` does
 
 
 @pytest.mark.parametrize(
