@@ -598,8 +598,8 @@ def _test_later_claims(
     for old, tables in zip(results, trials, strict=True):
         outcome = finish.summarize_runs(old.run_dir, tables)
         verdicts = [*(each for each in old.verdicts if each.claim != BOUND), *outcome.verdicts]
-        notes = _add_later_note(old.notes, tables)
-        tested.append(Result(old.run_dir, tables, verdicts, [*map(dict, outcome.summary)], notes))
+        summary, notes = [*map(dict, outcome.summary)], _add_later_note(old.notes, tables)
+        tested.append(Result(old.run_dir, tables, verdicts, summary, notes, old._placed_notes))
     return tested
 
 

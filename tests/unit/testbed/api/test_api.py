@@ -356,3 +356,10 @@ def test_resume_needs_an_unfinished_simulation(tmp_path: Path) -> None:
 def test_a_path_is_never_taken_for_a_name(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"\./latency: no such file"):
         testbed.simulate(Path("latency"), results=tmp_path)
+
+
+def test_a_later_claim_keeps_the_short_wording_of_notes(result: testbed.Result, capsys) -> None:
+    result.expect("rounds_to_all <= 100").show()
+    screen = capsys.readouterr().out
+    assert "network: " in screen
+    assert "one-way paths between hosts" not in screen
