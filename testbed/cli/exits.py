@@ -18,7 +18,6 @@ lazy from testbed.emulator import lab
 lazy from testbed.experiment import experiment_file
 lazy from testbed.records import unfinished
 lazy from testbed.reports.export import junit as junit_report
-lazy from testbed.reports.export import junit as report
 lazy from testbed.reports.terminal.outcome import Outcome
 lazy from testbed.verdicts import claim_standing
 lazy from topologies.graph import GraphError
@@ -132,7 +131,7 @@ def _conclude_validation(
             exit_code([row], registered=False) if id(row) in deciding_row_ids else None
             for row in rows
         ]
-        report.write(
+        junit_report.write(
             junit, outcome, verdict_statuses, claims=[*zip(standings, claim_statuses, strict=True)]
         )
     return claim_standing.choose_worst_status(claim_statuses)

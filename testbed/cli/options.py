@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 from click.shell_completion import CompletionItem
@@ -12,10 +12,6 @@ from testbed.experiment.files import text
 lazy from testbed.experiment import plugin_index
 lazy from testbed.records import result_names, run_directory
 lazy from testbed.reports.export import junit
-
-if TYPE_CHECKING:
-    pass
-
 
 Complete = Callable[[click.Context, click.Parameter, str], list[CompletionItem]]
 
