@@ -142,7 +142,7 @@ def _evaluate_series(
     elif problems:
         reasons, change = problems, series_obstacles.join_remedies(cells)
     elif factor:
-        reasons = [decision.reason, f"about {verdict.needed_runs:,} runs in all may decide"]
+        reasons = [decision.reason, "more runs may decide"]
         change = _add_runs(rows, rate, factor, uncertain)
     else:
         reasons, change = [decision.reason], _add_sizes(rows, rate)

@@ -21,6 +21,7 @@ from testbed.reports.terminal import text_tables
 from testbed.summary.answer import remark_lines
 from testbed.summary.verdicts import claim_text, wording
 from testbed.summary.verdicts.bound_claims import WORST_FIRST, BoundSummary, CellVerdict
+from testbed.verdicts.bounds.advice import TOO_FEW_RUNS
 from testbed.verdicts.verdict import ALPHA, INCONCLUSIVE, NOT_RUN, REFUTED
 
 MAX_LINES = 8
@@ -46,6 +47,7 @@ def make_lines(summary: BoundSummary, max_lines: int | None) -> list[VerdictLine
     `max_lines`, a line on a mean also states the cap of its test."""
     differing = row_settings.list_differing([cell.settings for cell in summary.cells])
     shared_notes = list_shared_notes(summary)
+    advised_runs = max((_count_advised_runs(cell.entry) for cell in summary.cells), default=0)
     lines = []
     for cell in summary.cells:
         notes = [note for note in _list_notes(cell) if note not in shared_notes]
@@ -53,7 +55,7 @@ def make_lines(summary: BoundSummary, max_lines: int | None) -> list[VerdictLine
             factor, unit = _choose_scale(cell.entry["metric"])
             cap = figures.number(factor * cell.entry["cap"], 3)
             notes.insert(0, f"tested with a cap of {cap}{unit} per run")
-        parts = dict.fromkeys([_describe_result(cell), *_list_reasons(cell), *notes])
+        parts = dict.fromkeys([_describe_result(cell, advised_runs), *_list_reasons(cell), *notes])
         text = "; ".join(filter(None, parts))
         lines.append(VerdictLine(cell.name, cell.word, text, _name_conditions(cell, differing)))
     if max_lines is None or len(lines) <= max_lines:
@@ -117,9 +119,10 @@ def _name_conditions(cell: CellVerdict, differing: Iterable[str]) -> str:
     return ", ".join(words)
 
 
-def _describe_result(cell: CellVerdict) -> str:
-    """Returns the tested figure. If the claim has a formula, it adds this configuration's limit."""
-    figure = _describe_figure(cell)
+def _describe_result(cell: CellVerdict, advised_runs: int) -> str:
+    """Returns the tested figure. If the claim has a formula, it adds this configuration's limit.
+    `advised_runs` is the number of runs in the claim's remedy."""
+    figure = _describe_figure(cell, advised_runs)
     if "limit" not in cell.entry:
         return figure
     factor, unit = _choose_scale(cell.entry["metric"])
@@ -131,7 +134,7 @@ def _describe_result(cell: CellVerdict) -> str:
     return f"measured {figure}, {limit}" if figure[0].isdigit() else f"{figure}, {limit}"
 
 
-def _describe_figure(cell: CellVerdict) -> str:
+def _describe_figure(cell: CellVerdict, advised_runs: int) -> str:
     """Returns the count or mean that was tested; "" if the runs gave none."""
     entry, verdict = cell.entry, cell.verdict
     if cell.row is None:  # only a stored verdict remains
@@ -143,10 +146,10 @@ def _describe_figure(cell: CellVerdict) -> str:
         return verdict.refutation  # it names the link or router
     if not entry["share"]:
         return _describe_mean(cell, cell.row)
-    return _describe_count(cell) if entry.get("runs") else ""
+    return _describe_count(cell, advised_runs) if entry.get("runs") else ""
 
 
-def _describe_count(cell: CellVerdict) -> str:
+def _describe_count(cell: CellVerdict, advised_runs: int) -> str:
     entry, runs = cell.entry, cell.entry["runs"]
     met = round(entry["measured"] * runs)
     of_runs = f"of {runs:,} {'runs' if runs > 1 else 'run'}"
@@ -158,12 +161,11 @@ def _describe_count(cell: CellVerdict) -> str:
     if undecided:
         limit = "at most " if is_refuted != (is_event and _limits_event(entry)) else "at least "
     text = f"{'happened in' if is_event else 'met by'} {limit}{count:,} {of_runs}"
-    if needed := _count_advised_runs(entry):
-        is_exact = met == runs and needed == count_needed_runs(Bound(**entry["claim"]))
-        text += (
-            f", but {needed:,} are needed" if is_exact else f"; a verdict needs about {needed:,}"
-        )
-    return text
+    if not _count_advised_runs(entry):
+        return text
+    if met == runs and advised_runs == count_needed_runs(Bound(**entry["claim"])):
+        return f"{text}, but {advised_runs:,} are needed"
+    return f"{text}; {TOO_FEW_RUNS}"
 
 
 def _describe_mean(cell: CellVerdict, row: Row) -> str:

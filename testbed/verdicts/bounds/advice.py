@@ -40,6 +40,8 @@ _MAX_ADVISED_RUNS_FOR_FRACTION, _MAX_ADVISED_RUNS_FOR_MEAN = 10_000, 100_000
 SAFETY_FACTOR_FOR_MEAN = 1.25
 """The estimated number of runs is multiplied by this factor, because it would decide a claim only
 half of the time."""
+TOO_FEW_RUNS = "more runs are needed"
+"""A reason has no number if a remedy has one, because that number covers all cells of a claim."""
 
 
 # The fraction of the runs that meet a limit
@@ -54,7 +56,9 @@ def advise_on_fraction(
     number of independent samples if runs shared random faults or a start of a program, and else 0.
     """
     if not draws:
-        return _describe_needed_runs(met, bound.share), _suggest_runs(bound, met, runs)
+        if change := _suggest_runs(bound, met, runs):
+            return TOO_FEW_RUNS, change
+        return _describe_needed_runs(met, bound.share), None
     if fault_draws.is_program_start(conditions):
         reason = fault_draws.describe_shortage(met.trials, draws, of_program=True)
         return reason, _suggest_starts(bound, met, draws, runs, conditions.run.concurrent or 1)
@@ -79,10 +83,7 @@ def _describe_needed_runs(met: Proportion, claimed_fraction: float) -> str:
             "the fraction of runs that broke it is close to the limit; a verdict needs more than "
             f"{_MAX_ESTIMATED_RUNS:,} runs"
         )
-    more = needed - met.trials
-    if more > 1:
-        return f"a verdict needs about {more:,} more runs"
-    return "a verdict needs one more run"
+    return f"a verdict needs about {needed:,} runs"
 
 
 def _suggest_runs(bound: Bound, met: Proportion, runs: int) -> Change | None:
@@ -134,9 +135,10 @@ def advise_on_mean(
         enough = f"{sequential['repeats']:,} sequential runs"
         change = Change("Run them sequentially", {"concurrent": 1, **sequential})
     goal = f"exclude {_name_rare_run(bound)}" if bound.keeps(values.mean()) else "refute the claim"
-    reason = f"{sample} cannot {goal}; about {enough} would"
-    finding = replace(finding, doubts=(reason,), needed_runs=total["repeats"])
-    return finding, change if change.settings["repeats"] <= _MAX_ADVISED_RUNS_FOR_MEAN else None
+    reason, finding = f"{sample} cannot {goal}", replace(finding, needed_runs=total["repeats"])
+    if change.settings["repeats"] > _MAX_ADVISED_RUNS_FOR_MEAN:
+        return replace(finding, doubts=(f"{reason}; about {enough} would",)), None
+    return replace(finding, doubts=(reason,)), change
 
 
 def explain_tie(bound: Bound, samples: Floats) -> Flaw:
@@ -156,6 +158,8 @@ def explain_tie(bound: Bound, samples: Floats) -> Flaw:
 
 
 def _name_rare_run(bound: Bound) -> str:
+    if bound.metric in PERCENTILES:
+        return "a rare run that violates the limit"
     if bound.most is None:
         return "a rare run with a much lower value"
     if traits(bound.metric).kind == "time":

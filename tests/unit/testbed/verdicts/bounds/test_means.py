@@ -84,7 +84,7 @@ def test_a_verdict_records_its_cap(claim, cap):
 def test_the_advised_runs_decide_an_open_claim(claim, values, word, goal):
     verdict = judge(claim, (values * 10)[:10])
     needed = verdict.needed_runs
-    assert verdict.reasons[-1] == f"10 runs cannot {goal}; about {needed} would"
+    assert verdict.reasons[-1] == f"10 runs cannot {goal}"
     assert verdict.details[0]["change"]["settings"] == {"repeats": needed}
     assert any('"median ' in note for note in verdict.notes) == (word == "holds")
     assert wording.word(judge(claim, (values * needed)[:needed])) == word

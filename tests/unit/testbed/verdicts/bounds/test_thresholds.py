@@ -35,7 +35,8 @@ def test_a_bound_needs_as_many_runs_as_its_share_says() -> None:
     """59 runs without a break show that more than 95% keep the bound: 0.95^59 = 0.049."""
     assert verdicts(59, residue={"most": 0})["residue"].verdict == "supported"
     row = verdicts(58, residue={"most": 0})["residue"]
-    assert row.verdict == "inconclusive" and "a verdict needs one more run" in row.reasons
+    assert row.verdict == "inconclusive" and "more runs are needed" in row.reasons
+    assert row.details[0]["change"]["settings"] == {"repeats": 59}
     assert verdicts(29, residue={"most": 0, "share": 0.9})["residue"].verdict == "supported"
 
 
