@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Any
 
 from testbed import spelling
-from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.evaluation.expect.remedy_text import (
     describe_remedy,
     has_size_in_parameters,
@@ -54,7 +53,7 @@ def write_command(
         arguments = {"extend": shorten_path(run_dir), **change.settings, **results}
         return f"{change.action}: {_write_extension(verb, name, arguments, manifest)}"
     settings = merge_sizes(change, rows, always=len(steps) > 1) | results
-    if (options := _list_new_options(run_dir, manifest, change, settings)) is None:
+    if (options := _list_new_options(run_dir, manifest, change, settings, rows)) is None:
         return describe_remedy(change, rows)
     command = f"{change.action}: {shlex.join(['testbed', verb, name, *options])}"
     # `choose_spelling` returns its first argument on the command line, and its second in Python.
@@ -106,7 +105,11 @@ def _write_extension(
 
 
 def _list_new_options(
-    run_dir: Path, manifest: Mapping[str, Any], change: Change, settings: dict[str, Any]
+    run_dir: Path,
+    manifest: Mapping[str, Any],
+    change: Change,
+    settings: dict[str, Any],
+    rows: Sequence[Row],
 ) -> list[str] | None:
     """Returns the options of a command that starts anew; None if no command can make the change."""
     steps = manifest["arguments"]
@@ -119,7 +122,7 @@ def _list_new_options(
         claims = [change.claim]
     if change.replaces:
         claims = [
-            change.claim if _states_bound(each, change.replaces, manifest) else each
+            change.claim if _states_bound(each, change.replaces, manifest, rows) else each
             for each in claims
         ]
         if change.claim not in claims:  # the open claim is in the file, and would stay open
@@ -128,7 +131,7 @@ def _list_new_options(
     words += [word for claim in dict.fromkeys(claims) for word in ("--expect", claim)]
     repeats = max(step["repeats"] or 0 for step in steps)
     if repeats and change.replaces:
-        repeats = max(repeats, *map(count_needed_runs, _parse_claim(change.claim, manifest)))
+        repeats = max(repeats, *map(count_needed_runs, _parse_claim(change.claim, manifest, rows)))
     if repeats and not change.experiment:
         settings.setdefault("repeats", repeats)
     if change.replaces:  # the new claim was chosen to suit these runs
@@ -173,17 +176,17 @@ def _repeat_options(
     return words
 
 
-def _states_bound(text: str, name: str, manifest: Mapping[str, Any]) -> bool:
+def _states_bound(text: str, name: str, manifest: Mapping[str, Any], rows: Sequence[Row]) -> bool:
     """Returns whether a claim that the user typed contains the limit or comparison whose canonical
     text is `name`."""
-    return name in map(str, _parse_claim(text, manifest))
+    return name in map(str, _parse_claim(text, manifest, rows))
 
 
-def _parse_claim(text: str, manifest: Mapping[str, Any]) -> list[Bound]:
+def _parse_claim(text: str, manifest: Mapping[str, Any], rows: Sequence[Row]) -> list[Bound]:
     """Returns the bounds of a typed claim, with the metrics that the experiment uses for them."""
     with warnings.catch_warnings(action="ignore"):  # the original command has shown them
         bounds = claim_parser.parse(text, read_bounds(manifest))
-    kinds = {parse_conditions(cell).run.kind for cell in manifest["experiment"]["cells"]}
+    kinds = {row["kind"] for row in rows}
     return [replace(bound, metric=fit_metric(bound.metric, kinds)) for bound in bounds]
 
 
