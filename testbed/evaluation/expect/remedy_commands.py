@@ -186,7 +186,7 @@ def _parse_claim(text: str, manifest: Mapping[str, Any], rows: Sequence[Row]) ->
     """Returns the bounds of a typed claim, with the metrics that the experiment uses for them."""
     with warnings.catch_warnings(action="ignore"):  # the original command has shown them
         bounds = claim_parser.parse(text, read_bounds(manifest))
-    kinds = {row["kind"] for row in rows}
+    kinds = {row["settings"]["kind"] for row in rows}
     return [replace(bound, metric=fit_metric(bound.metric, kinds)) for bound in bounds]
 
 
