@@ -94,6 +94,10 @@ class Cell:
     """The places ("core", "link" or "router") where the protocol causes extra load while a message
     is still spreading. Saturated runs miss that load, because every host starts with the
     message. It is empty for other kinds of run."""
+    first_looks: tuple[tuple[str, int], ...] = ()
+    """The user's claims, each with the number of runs at its first test; empty if the user has
+    chosen the runs. A saturated cell tests at least its planned runs, whose number depends on the
+    engine. See `testbed.verdicts.bounds.looks`."""
     label: str | float | None = None
     """The label that a script gave to these runs in `Gossip.save`."""
 
@@ -165,8 +169,9 @@ class Experiment:
                     del cell[name]
             if not cell["timers"]:
                 del cell["timers"], cell["max_run_rounds"]
-            if not cell["early_loads"]:
-                del cell["early_loads"]
+            for name in ("early_loads", "first_looks"):
+                if not cell[name]:
+                    del cell[name]
             for name in cell.pop("fixed_autos"):
                 cell["run"][name] = None  # None means "auto"
         values["expect"] = tuple(map(to_fields, self.expect))

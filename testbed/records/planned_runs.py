@@ -1,12 +1,12 @@
-"""Separates the planned runs of a result from those that were added to decide claims.
+"""Separates the first runs of a result from those that were added to decide claims.
 
-The number of added runs depends on the data, so a test that assumes a fixed sample must not use
-them. The manifest lists the plan of each cell that has added runs.
+The number of added runs depends on the data, so a test that assumes a fixed sample cannot use all
+of them. The manifest lists the plan of each cell that has added runs.
 """
 
 import math
+from collections.abc import Mapping
 from dataclasses import replace
-from weakref import WeakKeyDictionary
 
 from testbed.records.tables import RunTables, select_runs
 
@@ -14,29 +14,35 @@ KEY = "planned_runs"
 """The entry of the manifest. Each item has a `cell`, its number of `runs`, and in `run` the planned
 `repeats` and `rounds`."""
 
-_cache: WeakKeyDictionary[RunTables, RunTables] = WeakKeyDictionary()
+
+def count_planned_runs(tables: RunTables) -> dict[int, int]:
+    """Returns the number of planned runs of each cell that has added runs."""
+    return {each["cell"]: each["runs"] for each in tables.manifest.get(KEY, ())}
 
 
 def select_planned_runs(tables: RunTables) -> RunTables:
     """Returns the tables without added runs; the same object if there are none."""
+    counts = count_planned_runs(tables)
+    return select_first_runs(tables, counts) if counts else tables
+
+
+def select_first_runs(tables: RunTables, counts: Mapping[int, int]) -> RunTables:
+    """Returns the tables as if the cells in `counts` had been planned with so many runs, and had
+    got no others."""
+    runs, experiment = tables.runs, tables.manifest["experiment"]
     plans = {each["cell"]: each for each in tables.manifest.get(KEY, ())}
-    if not plans:
-        return tables
-    if tables not in _cache:
-        runs, experiment = tables.runs, tables.manifest["experiment"]
-        counts = runs["cell"].map({index: plan["runs"] for index, plan in plans.items()})
-        is_planned = runs.groupby("cell")["run"].rank() <= counts.fillna(math.inf)
-        cells = []
-        for cell in experiment["cells"]:
-            lengths = plans.get(cell["index"], {}).get("run", {})
-            cells.append({**cell, "run": cell["run"] | lengths})
-        manifest = {**tables.manifest, KEY: [], "experiment": {**experiment, "cells": cells}}
-        # Idle batches and a driver's own events have the run number 0.
-        selected = select_runs(tables, [0, *runs["run"][is_planned]])
-        _cache[tables] = replace(selected, manifest=manifest)
-    return _cache[tables]
-
-
-def describe_omission(added: int) -> str:
-    """Returns the note for a verdict that leaves out added runs."""
-    return f"this test needs a fixed sample, so it omits {added:,} added runs"
+    cells = []
+    for cell in experiment["cells"]:
+        index, run = cell["index"], {**cell["run"]}
+        if index in plans and counts.get(index) == plans[index]["runs"]:
+            run |= plans[index]["run"]
+        elif index in counts:
+            # The `rounds` of a saturated cell grow with its runs if these divide them.
+            if index in plans and plans[index]["run"]["rounds"] != run["rounds"]:
+                run["rounds"] = run["rounds"] * counts[index] // run["repeats"]
+            run["repeats"] = counts[index]
+        cells.append({**cell, "run": run})
+    manifest = {**tables.manifest, KEY: [], "experiment": {**experiment, "cells": cells}}
+    is_kept = runs.groupby("cell")["run"].rank() <= runs["cell"].map(counts).fillna(math.inf)
+    # Idle batches and a driver's own events have the run number 0.
+    return replace(select_runs(tables, [0, *runs["run"][is_kept]]), manifest=manifest)

@@ -31,6 +31,7 @@ from testbed.experiment.expect.bound import (
     get_limit_in_rounds,
     has_numeric_limit,
 )
+from testbed.experiment.expect.fitted_defaults import count_looks
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.experiment.probes.protocol_traits import runs_until_quiet
 from testbed.experiment.programs import catalog as programs
@@ -75,9 +76,11 @@ def check_claims(
         notices += _describe_small_sizes(bound, tested, trials[0].fixed_size_topologies)
         if bound.baseline and depends_on_stopping(bound.metric):
             notices += _describe_endless_baseline(bound, trials, planned, verb, arguments)
-        if (needed := count_needed_runs(bound)) <= _count_fewest_runs(cells):
+        looks = count_looks(trials[0].cells)
+        if (needed := count_needed_runs(bound, looks)) <= _count_fewest_runs(cells):
             continue
-        if trials[0].budget_s and bound.of_mean and not bound.baseline:  # a percentile
+        has_betting_test = bound.of_mean and not bound.baseline
+        if looks > 1 or (trials[0].budget_s and has_betting_test):
             notices.append(
                 f"confirming {_name_bound(bound)} takes at least {needed:,} runs per "
                 "configuration; they are added if the budget allows"

@@ -21,7 +21,7 @@ from testbed.experiment.expect.bound import WITH_HOSTS
 from testbed.experiment.expect.metric_traits import Traits, make_traits
 from testbed.experiment.expect.metric_words import suggest_metrics
 from testbed.records import computed
-from testbed.records.tables import RunTables, cached_frame
+from testbed.records.tables import RunTables, cached_frame, select_runs
 
 _PACKAGE = sys.modules[__package__]
 _originals: WeakKeyDictionary[RunTables, RunTables] = WeakKeyDictionary()
@@ -66,6 +66,18 @@ def restate(tables: RunTables, **entries: Any) -> RunTables:
     restated = replace(tables, manifest={**tables.manifest, **entries})
     _originals[restated] = _originals.get(tables, tables)
     return restated
+
+
+def reuse_run_metrics(tables: RunTables, known: pd.DataFrame) -> None:
+    """Lets `per_run` take the metrics of the runs in `known`, its result for an earlier or later
+    state of the same experiment. Only the metrics of the other runs are computed."""
+    runs = tables.runs["run"]
+    if len(new_runs := runs[~runs.isin(known["run"])]):
+        known = pd.concat([known, per_run(select_runs(tables, [0, *new_runs]))])
+    reused = [name for name in _METRICS if name in known and name not in tables.runs]
+    values = known.set_index("run").loc[runs, reused]
+    columns = {name: values[name].to_numpy(float) for name in reused}
+    computed.memoize_result(tables, "metrics of run", lambda: columns)
 
 
 @cached_frame

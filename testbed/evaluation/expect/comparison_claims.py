@@ -2,7 +2,7 @@
 
 Each protocol gets a verdict, from the summary rows. So a sweep, a script's runs and a stored result
 are tested alike. `stats/ratio_tests.py` has the statistical test. It needs a fixed sample size, so
-runs that were added for other claims are left out.
+each pair of cells is tested at the numbers of runs, or *looks*, that `bounds/looks.py` chooses.
 
 A `Bound` is the parsed claim, and an *entry* is its record in a cell's row. An *obstacle* (a
 `Flaw`) is a reason why no verdict can be given. A *remedy* (a `Change`) is advice on how to decide
@@ -12,7 +12,7 @@ an open claim. A `Side` is a mean with separate standard errors for the directio
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cache
 from typing import Any
 
 from testbed.analysis.metrics.registry import traits
@@ -30,11 +30,12 @@ from testbed.evaluation.rows import cell_row, figures, row_settings, run_kinds
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.cell_summary import LEVEL
 from testbed.experiment.expect.bound import Bound, list_limits
-from testbed.records import planned_runs
 from testbed.spelling import MAX_NAMED, join_words
 from testbed.verdicts import more_runs_advice
+from testbed.verdicts.bounds import looks
 from testbed.verdicts.bounds.flaws import IGNORED_RATES, Bias, Flaw
-from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.bounds.looks import Look
+from testbed.verdicts.bounds.remedies import Change, exceed_recorded_runs
 from testbed.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
 
 _UNDECIDED = PairTest(1.0, 1.0)
@@ -82,16 +83,33 @@ class _Pair:
     test: PairTest = _UNDECIDED
     notes: Sequence[str] = ()
 
+    @property
+    def looks(self) -> list[Look]:
+        """The look at each of its cells."""
+        return [_get_look(cell.row) for cell in self.cells]
+
+    @property
+    def tests(self) -> int:
+        """The number of looks that share the error rate."""
+        return round(ALPHA / self.looks[0].alpha)
+
+    @property
+    def lacks_runs(self) -> bool:
+        """Whether more runs may decide the pair, if it is open."""
+        return not self.obstacle or bool(
+            self.obstacle.remedy and self.obstacle.remedy.only_adds_runs
+        )
+
 
 def evaluate_comparisons(
     rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = remedy_text.describe_remedy
 ) -> list[Verdict]:
     """Returns a verdict for each claimed comparison and each protocol that it is about."""
-    verdicts, rows = [], [*map(_omit_added_runs, rows)]
+    verdicts = []
     for name in dict.fromkeys(each["bound"] for row in rows for each in row.get("comparisons", ())):
         kinds = run_kinds.select_kinds_with_metric(rows, _find_entry(rows, name)["metric"])
         for kind, own in kinds.items():
-            pairs = [*_make_pairs(Grid(own, swept), name)]
+            pairs = _test_at_looks(own, swept, name)
             results = [
                 _evaluate_protocol(alike, len(pairs), kind if len(kinds) > 1 else "")
                 for alike in group_by(pairs, lambda pair: pair.cells[0].row["protocol"])
@@ -100,20 +118,60 @@ def evaluate_comparisons(
             repeats = max(
                 (each.settings.get("repeats", 0) for _, each in results if each), default=0
             )
-            recorded = max(row.get("recorded_runs", 0) for row in own)
+            recorded = max(row["runs"] if "looks" in row else 0 for row in own)
             for verdict, change in results:
-                is_more_runs = change and change.settings.keys() == {"repeats"} and not change.claim
+                is_more_runs = change and change.only_adds_runs
                 change = Change("Add runs", {"repeats": repeats}) if is_more_runs else change
-                change = change and remedy_text.exceed_recorded_runs(change, recorded)
+                change = change and exceed_recorded_runs(change, recorded)
                 verdicts.append(replace(verdict, remedy=advise(change, own) if change else ""))
     return verdicts
 
 
-def _omit_added_runs(row: Row) -> Row:
-    """Returns the row of a cell's planned runs, with the number of all runs if some were added."""
-    if "planned" not in row:
-        return row
-    return cell_row.merge(row, row["planned"], {"recorded_runs": row["runs"]})
+def _test_at_looks(rows: Sequence[Row], swept: Sequence[str], name: str) -> list[_Pair]:
+    """Returns each pair of a comparison at the first look that decides it, or else at the last one
+    for which both cells have runs."""
+
+    @cache
+    def test_pairs(looks_name: str, step: int) -> list[_Pair]:
+        tested = [_select_row(row, looks_name, step) for row in rows]
+        return [*_make_pairs(Grid(tested, swept), name)]
+
+    pairs = [*test_pairs("", 0)]
+    for at, planned in enumerate(pairs):
+        for step in range(_count_looks(planned, name)):
+            pairs[at] = test_pairs(name, step)[at]
+            if min(ratio_tests.join_tests([pairs[at].test], len(pairs))) <= ALPHA:
+                break
+    return pairs
+
+
+def _list_looks(row: Row, name: str) -> list[Look]:
+    by_name = row.get("looks", {})
+    stored = by_name.get(name) or by_name.get("") or [[row["runs"]]]
+    return [Look(*fields) for fields in stored]
+
+
+def _count_looks(pair: _Pair, name: str) -> int:
+    """Returns the number of looks for which both cells have runs. It is 0 unless runs can be added
+    to both together, which a trial of a sweep can do only for its own cells."""
+    rows = [cell.row for cell in pair.cells]
+    if len(rows) < 2 or rows[0].get("_point") != rows[1].get("_point"):
+        return 0
+    by_cell = [_list_looks(row, name) for row in rows]
+    return 0 if any(own[0].is_only for own in by_cell) else min(map(len, by_cell))
+
+
+def _select_row(row: Row, name: str, step: int) -> Row:
+    """Returns a cell's row at one look at a comparison, or at its last one if it lacks the runs.
+    That look is the row's field `look`."""
+    own = _list_looks(row, name)
+    look = own[min(step, len(own) - 1)]
+    return cell_row.merge(looks.select_row(row, look), {"look": look})
+
+
+def _get_look(row: Row) -> Look:
+    look: Look = cell_row.get_field(row, "look")
+    return look
 
 
 def _find_entry(rows: Sequence[Row], name: str) -> Mapping[str, Any]:
@@ -197,7 +255,13 @@ def _test_pair(pair: _Pair, *, is_significant: bool) -> _Pair:
         return replace(pair, obstacle=Flaw(f'{reason}; claim "{bound.metric} = 0" instead'))
     # `most` is the claim's upper limit, if it has one.
     [(_, factor)], upper = list_limits(bound), bound.most is not None
-    compare = partial(ratio_tests.compute_p_values, factor=factor, upper=upper, strict=bound.strict)
+
+    def compare(own: Side, baseline: Side) -> PairTest:
+        one_look = ratio_tests.compute_p_values(
+            own, baseline, factor, upper=upper, strict=bound.strict
+        )
+        return PairTest(*(min(1.0, pair.tests * p) for p in one_look))
+
     # Virtual time ignores the links' rate limits. A verdict must hold whichever side they would
     # delay.
     own, baseline = (_measure_side(bound.metric, row, is_delayed=True) for row in rows)
@@ -292,14 +356,16 @@ def _evaluate_protocol(
     worst = _find_worst_pair(failing or pairs, bound)
     obstacle = worst.obstacle
     notes = [*worst.notes, *_describe_coverages([worst] if failing else pairs, bound.metric)]
-    [verdict] = decide([_make_finding(pairs, worst, among, kind, notes)], {})
+    lacking = failing if not refuting and all(pair.lacks_runs for pair in failing) else []
+    [verdict] = decide([_make_finding(pairs, worst, lacking, among, kind, notes)], {})
     reasons = [f"it holds {_name_pairs(supporting)}"] if supporting and failing else []
     if obstacle:
         return replace(verdict, reasons=(obstacle.reason, *reasons)), obstacle.remedy
     assert worst.ratio is not None
     # Use the confidence level of the test that could decide. If the ratio violates the claim, that
-    # is the test for refutation, which is corrected for the number of pairs.
-    level = LEVEL if bound.keeps(worst.ratio.value) else 1 - (1 - LEVEL) / among
+    # is the test for refutation, which is also corrected for the number of pairs.
+    tests = worst.tests * (1 if bound.keeps(worst.ratio.value) else among)
+    level = 1 - (1 - LEVEL) / tests
     low, high = worst.ratio.interval(level)
     change = None if refuting else _choose_more_runs(failing, factor)
     if failing and not (refuting or change):
@@ -315,19 +381,32 @@ def _evaluate_protocol(
 
 
 def _make_finding(
-    pairs: Sequence[_Pair], worst: _Pair, among: int, kind: str, notes: Sequence[str]
+    pairs: Sequence[_Pair],
+    worst: _Pair,
+    lacking: Sequence[_Pair],
+    among: int,
+    kind: str,
+    notes: Sequence[str],
 ) -> Finding:
-    """Joins the tests of one protocol's pairs. The `worst` pair gives the measured ratio."""
-    cells = [*{id(cell.row): cell for pair in pairs for cell in pair.cells}.values()]
+    """Joins the tests of one protocol's pairs. The `worst` pair gives the measured ratio, and the
+    `lacking` ones are open only for lack of runs."""
+    cells = [*_index_cells(pairs).values()]
     first, bound = cells[0], Bound(**cells[0].entry["claim"])
     [(_, factor)] = list_limits(bound)
     test = ratio_tests.join_tests([pair.test for pair in pairs], among)
     obstacle, sizes = worst.obstacle, _list_sizes(pairs)
     name = " ".join(filter(None, [first.row["protocol"], kind]))
     runs = sum(cell.row["runs"] for cell in cells)
-    recorded_runs = sum(cell.row.get("recorded_runs", cell.row["runs"]) for cell in cells)
-    if recorded_runs != runs:
-        notes = [*notes, planned_runs.describe_omission(recorded_runs - runs)]
+    omitted_runs = sum(_get_look(cell.row).omitted_runs for cell in cells)
+    is_exhausted = any(look.is_last for pair in lacking for look in pair.looks)
+    notes = [*notes, *looks.describe_sample(runs, omitted_runs, is_exhausted=is_exhausted)]
+    next_runs = {}
+    for key, cell in _index_cells([] if is_exhausted else lacking).items():
+        if look_runs := _get_look(cell.row).next_runs:
+            next_runs[key] = {"next_runs": look_runs}
+    details = []
+    for key, cell in _index_cells(pairs).items():
+        details.append(series_obstacles.describe_cell(cell, name) | next_runs.get(key, {}))
     return Finding(
         claim=BOUND,
         part=first.entry["bound"],
@@ -349,8 +428,19 @@ def _make_finding(
         voided=sum(cell.row["voided"] for cell in cells),
         evidence=first.entry["evidence"],
         clock=first.entry["clock"],
-        details=tuple(series_obstacles.describe_cell(cell, name) for cell in cells),
+        details=tuple(details),
     )
+
+
+def _index_cells(pairs: Sequence[_Pair]) -> dict[tuple[int, str], Evidence]:
+    """Returns the cells of some pairs by index and name, because each trial of a sweep numbers its
+    cells from 0. A cell in several pairs is taken at its latest look."""
+    latest: dict[tuple[int, str], Evidence] = {}
+    for cell in (cell for pair in pairs for cell in pair.cells):
+        key = cell.row["cell"], cell.where
+        if key not in latest or cell.row["runs"] > latest[key].row["runs"]:
+            latest[key] = cell
+    return latest
 
 
 def _list_sizes(pairs: Sequence[_Pair]) -> list[int]:

@@ -13,7 +13,6 @@ from typing import Any
 from testbed import spelling
 from testbed.evaluation.effects.axes import group_by
 from testbed.evaluation.rows.cell_row import Row
-from testbed.verdicts import more_runs_advice
 from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.verdict import INCONCLUSIVE, Verdict
 
@@ -44,18 +43,6 @@ def describe_remedy(change: Change, rows: Sequence[Row]) -> str:
     if settings := merge_sizes(change, rows):
         steps.append(f"run it again with {format_settings(settings)}")
     return f"{change.action}: {', and '.join(steps)}"
-
-
-def exceed_recorded_runs(change: Change, recorded: int) -> Change:
-    """Returns the change, with its `repeats` raised above the `recorded` number of runs if
-    necessary.
-
-    Some verdicts use only the originally planned runs, and may ask for fewer runs than are already
-    stored. Extending the result to that number would do nothing. `RESERVE` is a safety factor."""
-    if change.settings.keys() != {"repeats"} or change.settings["repeats"] > recorded:
-        return change
-    more = more_runs_advice.scale_settings({"repeats": recorded}, more_runs_advice.RESERVE)
-    return change._replace(settings=more)
 
 
 def format_settings(settings: Mapping[str, Any]) -> str:
@@ -108,5 +95,4 @@ def describe_bound_remedy(
     first = min(changes, key=lambda each: (not each.claim, each.settings.keys() <= {"repeats"}))
     joined = dict(sorted(item for each in changes for item in each.settings.items()))
     change = first if first.claim else first._replace(settings=joined)
-    recorded = max(each.get("recorded_runs", 0) for each in cells if each.get("change"))
-    return advise(exceed_recorded_runs(change, recorded), rows)
+    return advise(change, rows)

@@ -169,11 +169,13 @@ class Row(TypedDict, total=False):
     laws: list[dict[str, Any]]
     """An entry for each growth rate that the user claims."""
     comparisons: list[dict[str, Any]]
-    planned: dict[str, Any]
-    """The values that the row has without the runs that were added to decide claims. It has only
-    the fields that differ, and is present only if a claim needs them."""
-    recorded_runs: int
-    """The total number of runs, in a row that excludes such added runs."""
+    looks: dict[str, list[list[Any]]]
+    """For each comparison, by its name, the tests at fixed numbers of runs, as the fields of a
+    `Look`. The name "" has the single test of the planned runs. It is present only if runs may be
+    added, or were."""
+    first_runs: dict[str, dict[str, Any]]
+    """For each smaller number of runs at which a claim tests a mean, the fields that are `changed`
+    or `missing` in the row of those runs."""
     label: str | float
     faults_in_words: str
     """These two are only in the rows of a script, see `row_settings.describe_script`."""

@@ -19,6 +19,7 @@ import pandas as pd
 from agents.parts.membership_notes import FAILED
 from testbed.analysis import metrics, omitted_delay
 from testbed.analysis.queries import (
+    cell_choice,
     cell_conditions,
     fault_draws,
     missed_hosts,
@@ -48,9 +49,9 @@ from testbed.evaluation.rows import intervals, percentile_entries, row_settings,
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect.bound import Bound, read_bounds
 from testbed.experiment.expect.metric_traits import fit_metric
-from testbed.records import computed, planned_runs
+from testbed.records import computed
 from testbed.records.tables import CELL, RunTables, cached_frame
-from testbed.verdicts.bounds import cell_evidence, censoring, means, thresholds
+from testbed.verdicts.bounds import cell_evidence, censoring, looks, means, thresholds
 lazy from testbed.analysis.queries.load.core_choice import find_busier_than_core
 
 LEVEL = 0.95
@@ -74,26 +75,48 @@ def summarize_cells(tables: RunTables) -> list[Row]:
 
 def _compute_rows(tables: RunTables) -> list[Row]:
     rows = _summarize_runs(tables)
-    _add_planned_fields(rows, tables)
+    _add_first_runs(rows, tables)
     _add_bound_verdicts(rows, tables)
     return rows
 
 
-def _add_planned_fields(rows: Sequence[Row], tables: RunTables) -> None:
-    """Adds the field `planned`, a summary of only the originally planned runs, to each row that got
-    further runs to decide a claim. This is done only if a test of means needs a fixed sample
-    size."""
-    mean_bounds = [bound for bound in read_bounds(tables.manifest) if bound.of_mean]
-    cells = cell_conditions.read_conditions(tables).values()
-    if not any(means.needs_fixed_sample(bound, cell) for bound in mean_bounds for cell in cells):
-        return
-    if (planned := planned_runs.select_planned_runs(tables)) is tables:
-        return
-    for row, planned_row in zip(rows, _summarize_runs(planned), strict=True):
-        if planned_row["runs"] < row["runs"]:
-            row["planned"] = {
-                name: value for name, value in planned_row.items() if value != row.get(name)
-            }
+def _add_first_runs(rows: Sequence[Row], tables: RunTables) -> None:
+    """Adds `looks` and `first_runs` to the rows whose means are tested on a fixed sample."""
+    by_cell = {row["cell"]: row for row in rows}
+    remaining = {row["cell"]: _list_tested_counts(row, tables) for row in rows}
+    first_runs: dict[int, dict[str, dict[str, Any]]] = {}
+    while counts := {cell: own.pop() for cell, own in remaining.items() if own}:
+        for own in _summarize_runs(looks.select_first_runs(tables, counts)):
+            row = by_cell[own["cell"]]
+            changed = {name: x for name, x in own.items() if name not in row or x != row.get(name)}
+            difference = {"changed": changed, "missing": [name for name in row if name not in own]}
+            first_runs.setdefault(own["cell"], {})[str(own["runs"])] = difference
+    for cell, row in by_cell.items():
+        if cell in first_runs:
+            row["first_runs"] = first_runs[cell]
+        by_name = _list_comparison_looks(row, tables)
+        if any(look.omitted_runs or not look.is_only for own in by_name.values() for look in own):
+            row["looks"] = {name: [*map(list, own)] for name, own in by_name.items()}
+
+
+def _list_comparison_looks(row: Row, tables: RunTables) -> dict[str, list[looks.Look]]:
+    """Returns the looks at each comparison of a cell, and under "" the one at its planned runs."""
+    by_name = {}
+    for entry in row.get("comparisons", ()):
+        by_name[""] = looks.list_looks(tables, row["cell"], None)
+        by_name[entry["bound"]] = looks.list_looks(tables, row["cell"], Bound(**entry["claim"]))
+    return by_name
+
+
+def _list_tested_counts(row: Row, tables: RunTables) -> list[int]:
+    """Returns the numbers of runs, below that of all runs, at which claims need a cell's row."""
+    conditions = cell_conditions.read_conditions(tables)[row["cell"]]
+    tested = [look for own in _list_comparison_looks(row, tables).values() for look in own]
+    for bound in read_bounds(tables.manifest):
+        is_on_load = bound.mean and means.needs_fixed_sample(bound, conditions)
+        if is_on_load and cell_choice.is_about(bound, conditions, ""):
+            tested += looks.list_looks(tables, row["cell"], bound)
+    return sorted({look.runs for look in tested if look.omitted_runs})
 
 
 def _summarize_runs(tables: RunTables) -> list[Row]:

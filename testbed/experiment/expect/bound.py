@@ -26,6 +26,8 @@ QUOTED_VALUE = r"""= ?(?:'[^']*'|"[^"]*")"""
 """The pattern of a quoted value in `Bound.cells`, which may contain commas and parentheses."""
 _ALPHA = 0.05
 """The error rate of a verdict."""
+LOOKS = 5
+"""The number of tests of a claim whose runs are doubled while it is open."""
 _LATER_FIELDS = ("grows", "strict", "cells", "baseline", "mean", "formula", "per_run")
 """They are stored only if they are set, so that a bound equals that of an older manifest."""
 _RELATIONS = {"at least": ">=", "over": ">", "at most": "<=", "under": "<"}
@@ -120,12 +122,12 @@ def get_limit_in_rounds(bound: Bound) -> str:
     return ""
 
 
-def count_needed_runs(bound: Bound) -> int:
+def count_needed_runs(bound: Bound, looks: int = 1) -> int:
     """Returns the fewest runs that can show a bound to be kept: 59 for 95% of the runs, because
-    0.95^59 = 0.049. It is 0 for a claim on a mean."""
+    0.95^59 = 0.049, and 90 if five `looks` share the error rate. It is 0 for a claim on a mean."""
     if bound.metric in PERCENTILES and (bound.most is not None or bound.baseline):
         return PERCENTILES[bound.metric].min_runs
-    return 0 if bound.of_mean else math.ceil(math.log(_ALPHA) / math.log(bound.share))
+    return 0 if bound.of_mean else math.ceil(math.log(_ALPHA / looks) / math.log(bound.share))
 
 
 def can_limit_single_runs(metric: str) -> bool:

@@ -8,7 +8,7 @@ from itertools import product
 from testbed.errors import Notice
 from testbed.experiment.cells import Cell
 from testbed.experiment.expect import metric_names
-from testbed.experiment.expect.bound import Bound, count_needed_runs
+from testbed.experiment.expect.bound import LOOKS, Bound, count_needed_runs, format_expect_argument
 from testbed.experiment.expect.metric_traits import fit_metric
 from testbed.experiment.expect.round_length import depends_on_round
 
@@ -19,13 +19,33 @@ BUDGET_S = 120.0
 """The estimated work that one command may spend on sizes and runs that it adds for claims."""
 
 
+def plan_looks(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell, ...]:
+    """Returns the cells with their `first_looks`. Call it before `raise_repeats`, so that no
+    claim's runs depend on another claim."""
+    planned = []
+    for cell in cells:
+        default_runs = 0 if cell.run.kind == "saturated" else cell.run.repeats
+        first_looks = tuple(
+            (format_expect_argument(bound), max(default_runs, count_needed_runs(bound, LOOKS)))
+            for bound in bounds
+            if not bound.grows
+        )
+        planned.append(replace(cell, first_looks=first_looks))
+    return tuple(planned)
+
+
+def count_looks(cells: Sequence[Cell]) -> int:
+    """Returns the number of tests that share the error rate of a threshold in these cells."""
+    return LOOKS if any(cell.first_looks for cell in cells) else 1
+
+
 def raise_repeats(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell, ...]:
     """Returns the cells with `repeats` raised to the number of runs that the bounds need, up to a
     limit. Saturated cells stay as they are, because their repeats divide their rounds."""
     # A limit on a percentile gets its runs later, and only if it is not refuted first.
     fixed = (bound for bound in bounds if bound.baseline or not bound.of_mean)
     hardest = max(fixed, key=count_needed_runs, default=None)
-    needed = min(count_needed_runs(hardest), MAX_REPEATS) if hardest else 0
+    needed = min(count_needed_runs(hardest, count_looks(cells)), MAX_REPEATS) if hardest else 0
     is_short = [cell.run.kind != "saturated" and cell.run.repeats < needed for cell in cells]
     if hardest and any(is_short):
         notice = f"repeats is raised to {needed} to test the bound {hardest}"

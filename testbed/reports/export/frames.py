@@ -69,7 +69,7 @@ def _flatten_row(row: Mapping[str, Any], varied: set[str], options: set[str]) ->
             metric = name.removeprefix(cell_row.METRIC_PREFIX)
             parts = (part for part in value if part in (*intervals.STUDENT_KEYS, "is_lower_bound"))
             flat |= {f"{metric}_{part}": _none_to_nan(value[part]) for part in parts}
-        elif name not in ("settings", "reach_shares", "abandoned_runs", "planned"):
+        elif name not in ("settings", "reach_shares", "abandoned_runs", "looks", "first_runs"):
             flat[name] = value
     # A setting that is named like a metric has a column both with and without its prefix.
     for owner, table, keys in ("protocol", "options", options), ("topology", "parameters", varied):

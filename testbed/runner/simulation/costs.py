@@ -34,6 +34,9 @@ TYPICAL_ROUNDS = 12
 EVENT_S = 1e-5
 """The time of an event, for the progress bar and to divide the work."""
 
+SETUP_S = 3e-3
+"""The time of a run apart from its events, on the machine on which an event takes `EVENT_S`."""
+
 PART_EVENTS = 500_000
 """So many events are written to the disk at a time. With their tables they take 100 MB."""
 

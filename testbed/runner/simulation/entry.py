@@ -22,7 +22,7 @@ from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import added_runs, finish, manifest_entries, saving
 from testbed.runner.preflight import allow_encoding, preflight_check
 from testbed.runner.simulation import rounds
-from testbed.runner.simulation.costs import EVENT_S, check_size, expected_s
+from testbed.runner.simulation.costs import EVENT_S, SETUP_S, check_size, expected_s
 from testbed.runner.simulation.events import EventSimulation
 from testbed.simulator.sandbox import captured_output
 from testbed.simulator.sandbox.watchdog import call_time_limit, describe_hang
@@ -63,7 +63,7 @@ def simulate(
                 EventSimulation(part, seed, progress, thin=thin, parts=parts, processes=processes)
             )
 
-        engine = added_runs.Engine(run_cells, expected_s, EVENT_S)
+        engine = added_runs.Engine(run_cells, expected_s, EVENT_S, SETUP_S)
         added_runs.run_until_decided(experiment, engine, parts, progress)
         return saving.write_run_directory(parts, folder, experiment)
 

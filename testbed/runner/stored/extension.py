@@ -156,6 +156,8 @@ class Extension:
                 entry = {**entry, "timers": [*map(asdict, cell.timers)]}
             if any(each.dead_ratio is not None for each in grid):
                 entry = {"dead_ratio": 0.0, **entry}
+            if more:  # the user has now chosen the runs
+                entry = {name: entry[name] for name in entry if name != "first_looks"}
             whole.append({**entry, "index": index, "run": {**entry["run"], **total}})
             if stored:
                 indices.append([stored["index"], index])
@@ -566,7 +568,14 @@ def _make_cell_key(cell: StoredCell) -> str:
     unlike = ["index", "protocol_source", "checked", "left_out", "first_repeat", "fixed_autos"]
     unlike.append("assumptions")  # the network itself is compared
     unlike.append("dead_ratio")  # it is also among the faults
-    unlike += ["timers", "max_run_rounds", "may_share_faults", "early_loads", "label"]
+    unlike += [
+        "timers",
+        "max_run_rounds",
+        "may_share_faults",
+        "early_loads",
+        "label",
+        "first_looks",
+    ]
     lengths = dict.fromkeys(_list_length_settings(cell["run"]["kind"]), 0)
     run = {**cell["run"], **lengths, "overlay": ""}
     conditions = {name: cell[name] for name in cell if name not in unlike} | {"run": run}

@@ -17,6 +17,7 @@ from testbed.analysis import metrics
 from testbed.analysis.queries.conditions import Conditions
 from testbed.experiment.expect.bound import Bound, format_expect_argument, has_numeric_limit
 from testbed.experiment.plan import void_reasons
+from testbed.verdicts import more_runs_advice
 
 _SPREAD_ROUNDS = 10
 """Roughly the duration of a multicast. It converts a limit per round into a suggested limit per
@@ -38,6 +39,19 @@ class Change(NamedTuple):
     """The name of the open claim, if the experiment stays the same."""
     adds_cells: bool = False
     """Whether the settings are additional values, so that the stored runs can be reused."""
+
+    @property
+    def only_adds_runs(self) -> bool:
+        return self.settings.keys() == {"repeats"} and not self.claim
+
+
+def exceed_recorded_runs(change: Change, recorded: int) -> Change:
+    """Returns a change whose `repeats` adds to cells that have `recorded` runs. A verdict on their
+    first runs may ask for fewer, and then an extension would do nothing."""
+    if not change.only_adds_runs or change.settings["repeats"] > recorded:
+        return change
+    more = more_runs_advice.scale_settings({"repeats": recorded}, more_runs_advice.RESERVE)
+    return change._replace(settings=more)
 
 
 def serialize_change(change: Change | None) -> dict[str, Any] | None:

@@ -66,9 +66,11 @@ class _Runs:
         return len(self.with_value) + self.unfinished + self.abandoned
 
 
-def evaluate_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Change | None]:
-    """Returns the result of the test, and a change to the experiment that would decide it, or
-    None."""
+def evaluate_runs(
+    bound: Bound, cell: Arm, tables: RunTables, alpha: float = ALPHA
+) -> tuple[Finding, Change | None]:
+    """Returns the result of the test at the error rate `alpha`, and a change to the experiment that
+    would decide it, or None."""
     [nodes] = cell.sizes
     conditions = cell_conditions.read_conditions(tables)[samples.get_cell_index(cell)]
     runs = _classify_runs(bound, cell, tables)
@@ -82,8 +84,8 @@ def evaluate_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, 
     lowest = estimate_share(met.successes, runs.total, draws)
     highest = estimate_share(met.successes + undecided, runs.total, draws)
     p_support, p_refute = lowest.p_above(bound.share), highest.p_below(bound.share)
-    is_open = min(p_support, p_refute) > ALPHA
-    measured: Proportion | None = highest if p_refute <= ALPHA else lowest
+    is_open = min(p_support, p_refute) > alpha
+    measured: Proportion | None = highest if p_refute <= alpha else lowest
 
     flaws = []
     # `cell.blocks` lists other reasons against a verdict, such as that no run is valid.
@@ -92,7 +94,7 @@ def evaluate_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, 
     if undecided and is_open:
         flaws += _explain_undecided_runs(bound, runs, cell, tables)
         measured = None
-    if runs.total and p_refute > ALPHA and (no_receivers := reliability.check_receivers(cell)):
+    if runs.total and p_refute > alpha and (no_receivers := reliability.check_receivers(cell)):
         flaws.append(no_receivers)
     change = next((flaw.remedy for flaw in reversed(flaws) if flaw.remedy), None)
     doubts: tuple[str, ...] = ()

@@ -24,23 +24,24 @@ from testbed.analysis.stats.estimates import Proportion
 from testbed.experiment.expect.bound import Bound, has_numeric_limit, read_bounds
 from testbed.experiment.expect.formulas import FormulaError
 from testbed.experiment.expect.metric_traits import PERCENTILES
-from testbed.records import planned_runs
 from testbed.records.tables import RunTables
 from testbed.verdicts.bounds import (
     advice,
     cell_obstacles,
     claim_scope,
     load_limits,
+    looks,
     means,
     percentile_limits,
     reliability,
     run_limits,
     samples,
 )
-from testbed.verdicts.bounds.flaws import Bias
-from testbed.verdicts.bounds.remedies import Change, serialize_change
+from testbed.verdicts.bounds.flaws import Bias, Flaw
+from testbed.verdicts.bounds.looks import Look
+from testbed.verdicts.bounds.remedies import Change, exceed_recorded_runs, serialize_change
 from testbed.verdicts.selection import Arm
-from testbed.verdicts.verdict import ALPHA, INCONCLUSIVE, Finding, Verdict, decide
+from testbed.verdicts.verdict import INCONCLUSIVE, Finding, Verdict, decide
 
 _TABLE_LEVEL = 0.95
 """The confidence level of the intervals in the results table."""
@@ -84,47 +85,60 @@ def _evaluate_bounds(tables: RunTables, summary: Mapping[int, Mapping[str, Any]]
 def _evaluate_bound(
     bound: Bound, cells: Sequence[Arm], tables: RunTables, summary: Mapping[int, Mapping[str, Any]]
 ) -> list[Verdict]:
-    """Returns the verdicts on one bound. A test that needs a fixed sample size uses only the runs
-    that were planned, and ignores those that were added for other claims."""
+    """Returns the verdicts on one bound. Each is that of the first look that decides it, or else
+    that of the last look for which there are runs."""
     recorded = samples.select_samples(bound, cells, tables)
-    with_fixed_size = [
-        index for index in recorded if means.needs_fixed_sample(bound, recorded[index].cells[0])
-    ]
-    planned_tables = planned_runs.select_planned_runs(tables) if with_fixed_size else tables
-    planned = recorded
-    if planned_tables is not tables:
-        planned = samples.select_samples(bound, samples.list_cells(planned_tables), planned_tables)
-    verdicts = []
+    remaining = {}
     for index, sample in recorded.items():
-        row = summary.get(index, {})
-        if index in with_fixed_size and planned[index].runs < sample.runs:
-            statistics = {**row, **row.get("planned", {})}.get(bound.metric, {})
-            verdict = _evaluate_cell(bound, planned[index], planned_tables, statistics)
-            verdicts.append(_note_ignored_runs(verdict, sample.runs))
-        else:
-            verdicts.append(_evaluate_cell(bound, sample, tables, row.get(bound.metric, {})))
-    return verdicts
+        remaining[index] = [Look(sample.runs)]
+        if means.needs_fixed_sample(bound, sample.cells[0]):
+            remaining[index] = looks.list_looks(tables, index, bound)
+    verdicts = {}
+    while remaining:
+        current = {index: own.pop(0) for index, own in remaining.items()}
+        tested = _select_tested_runs(bound, current, recorded, tables)
+        for index, look in current.items():
+            row = looks.select_row(summary.get(index, {}), look)
+            verdicts[index] = _evaluate_cell(bound, *tested[index], row.get(bound.metric, {}), look)
+            if verdicts[index].verdict != INCONCLUSIVE or not remaining[index]:
+                del remaining[index]
+    return [*verdicts.values()]
 
 
-def _note_ignored_runs(verdict: Verdict, recorded_runs: int) -> Verdict:
-    """Adds a note that the verdict uses only the planned runs among the `recorded_runs`."""
-    note = planned_runs.describe_omission(recorded_runs - verdict.runs)
-    details = tuple({**row, "recorded_runs": recorded_runs} for row in verdict.details)
-    return replace(verdict, notes=(*verdict.notes, note), details=details)
+def _select_tested_runs(
+    bound: Bound, current: Mapping[int, Look], recorded: Mapping[int, Arm], tables: RunTables
+) -> dict[int, tuple[Arm, RunTables]]:
+    """Returns the sample that each of the `current` looks tests, with its tables."""
+    tested = {index: (recorded[index], tables) for index in current}
+    counts = {}
+    for index, look in current.items():
+        if look.omitted_runs:
+            counts |= dict.fromkeys(map(int, recorded[index].rows["cell"].unique()), look.runs)
+    if counts:
+        first = looks.select_first_runs(tables, counts)
+        for index, sample in samples.select_samples(
+            bound, samples.list_cells(first), first
+        ).items():
+            tested[index] = sample, first
+    return tested
 
 
 def _evaluate_cell(
-    bound: Bound, cell: Arm, tables: RunTables, statistics: Mapping[str, Any]
+    bound: Bound, cell: Arm, tables: RunTables, statistics: Mapping[str, Any], look: Look
 ) -> Verdict:
-    """Returns the verdict on one cell. If it is open, its details have the `change` to make.
-    `statistics` is the entry for the bound's metric in the cell's row of the results table."""
+    """Returns the verdict on one cell. If it is open, its details have the `change` to make, and
+    the `next_runs` if another look may decide it. `statistics` is the entry for the bound's metric
+    in the results table of these runs."""
     index = samples.get_cell_index(cell)
     computed_limit = {}
     with suppress(FormulaError):  # `find_obstacle` reports it
         if bound.formula:
             bound = cell_choice.apply_formula(bound, cell.cells[0])
             computed_limit["limit"] = bound.least if bound.most is None else bound.most
-    finding, change = _test_with_flaws(bound, cell, tables, statistics)
+    flaws = [*reliability.find_flaws(bound, cell, tables)]
+    if bound.of_mean:
+        flaws += means.check_unfinished_values(bound, cell, tables)
+    finding, change = _test_with_flaws(bound, cell, tables, statistics, flaws, look.alpha)
     finding = replace(finding, notes=(*finding.notes, *advice.warn_of_percent_as_fraction(bound)))
     # An obstacle prevents a verdict whatever was measured, for example a missing metric.
     if obstacle := cell_obstacles.find_obstacle(bound, tables, index):
@@ -133,7 +147,7 @@ def _evaluate_cell(
         )
         change = obstacle.remedy
 
-    [verdict] = decide([finding], {})
+    [verdict] = decide([finding], {}, alphas={"": look.alpha})
     if verdict.needed_runs:
         notes = (*verdict.notes, *means.suggest_median(bound, cell, tables))
         verdict = replace(verdict, notes=notes, more_runs=verdict.needed_runs - verdict.runs)
@@ -142,6 +156,12 @@ def _evaluate_cell(
         change = None
     elif bound.of_mean and not (change or finding.blocks or finding.doubts):
         change = advice.suggest_runs_from_interval(verdict)
+    change = change and exceed_recorded_runs(change, look.runs + look.omitted_runs)
+    lacks_runs = verdict.verdict == INCONCLUSIVE and not (flaws or finding.blocks)
+    lacks_runs &= change is None or change.only_adds_runs
+    on_sample = looks.describe_sample(
+        look.runs, look.omitted_runs, is_exhausted=lacks_runs and look.is_last
+    )
 
     runs = finding.measured.trials if isinstance(finding.measured, Proportion) else 0
     shared_details: dict[str, Any] = {
@@ -154,10 +174,12 @@ def _evaluate_cell(
         **claim_scope.describe_scope(bound, tables, index),
         "change": serialize_change(change),
     }
+    if lacks_runs and look.next_runs:
+        shared_details["next_runs"] = look.next_runs
     if finding.measured and finding.details:
         shared_details |= finding.details[0]
     details = tuple({"cell": int(each), **shared_details} for each in cell.rows["cell"].unique())
-    return replace(verdict, details=details)
+    return replace(verdict, details=details, notes=(*verdict.notes, *on_sample))
 
 
 def _use_interval_of_table(
@@ -178,21 +200,24 @@ def _use_interval_of_table(
 
 
 def _test_with_flaws(
-    bound: Bound, cell: Arm, tables: RunTables, statistics: Mapping[str, Any]
+    bound: Bound,
+    cell: Arm,
+    tables: RunTables,
+    statistics: Mapping[str, Any],
+    flaws: Sequence[Flaw],
+    alpha: float,
 ) -> tuple[Finding, Change | None]:
     """Tests a bound, and rules out each verdict that a flaw of the figure could have caused."""
-    flaws = [*reliability.find_flaws(bound, cell, tables)]
-    if bound.of_mean:
-        flaws += means.check_unfinished_values(bound, cell, tables)
-    finding, change = _apply_test(bound, cell, tables, statistics)
+    finding, change = _apply_test(bound, cell, tables, statistics, alpha)
     if bound.least is not None and any(flaw.bias is Bias.TOO_LOW for flaw in flaws):
         # A figure that is too low can refute only the upper limit.
         p_refute = 1.0
         if bound.most is not None:
-            on_upper_limit, _ = _apply_test(replace(bound, least=None), cell, tables, statistics)
+            upper_limit = replace(bound, least=None)
+            on_upper_limit, _ = _apply_test(upper_limit, cell, tables, statistics, alpha)
             p_refute = on_upper_limit.p_refute
         finding = replace(finding, p_refute=p_refute)
-        if bound.most is None and finding.p_support <= ALPHA:
+        if bound.most is None and finding.p_support <= alpha:
             flaws = [flaw for flaw in flaws if flaw.bias is not Bias.TOO_LOW]
     blocks = (*(flaw.reason for flaw in flaws if flaw.bias is Bias.UNKNOWN), *finding.blocks)
     doubts = tuple(flaw.reason for flaw in flaws if flaw.bias is not Bias.UNKNOWN)
@@ -201,18 +226,18 @@ def _test_with_flaws(
         change = next((flaw.remedy for flaw in flaws if flaw.remedy), fallback)
         finding = replace(finding, needed_runs=0)
     # Notes are always printed, so they explain why a figure within its limit leaves the claim open.
-    notes = () if blocks or finding.p_refute <= ALPHA else doubts
+    notes = () if blocks or finding.p_refute <= alpha else doubts
     finding = replace(finding, blocks=blocks, doubts=doubts or finding.doubts)
     return replace(finding, notes=(*finding.notes, *notes)), change
 
 
 def _apply_test(
-    bound: Bound, cell: Arm, tables: RunTables, statistics: Mapping[str, Any]
+    bound: Bound, cell: Arm, tables: RunTables, statistics: Mapping[str, Any], alpha: float
 ) -> tuple[Finding, Change | None]:
     """Returns the result of the test that suits the bound, and a change to the experiment that
     would decide it, or None."""
     if not bound.of_mean:
-        return run_limits.evaluate_runs(bound, cell, tables)
+        return run_limits.evaluate_runs(bound, cell, tables, alpha)
     if bound.metric in PERCENTILES:
         return percentile_limits.evaluate_percentile(bound, cell, tables)
     if means.is_load(bound.metric, cell.cells[0]):

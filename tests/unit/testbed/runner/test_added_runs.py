@@ -5,6 +5,7 @@ import re
 import shlex
 from contextlib import chdir
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from pandas.testing import assert_frame_equal
@@ -14,11 +15,13 @@ from testbed.cli import main
 from testbed.errors import Notice
 from testbed.experiment import load
 from testbed.experiment.expect import fitted_defaults
+from testbed.records import analysis_cache
 from testbed.records.checkpoints import LOOK, Checkpoints
 from testbed.runner.added_sizes import load_with_needed_sizes
 from testbed.runner.simulation import expected_s
 from testbed.runner.simulation.costs import count_runs
 from testbed.summary.verdicts import wording
+from testbed.verdicts.verdict import Verdict
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 
@@ -60,35 +63,102 @@ def test_no_runs_are_added_if_the_user_has_set_them():
     assert list_words(result) == ["open"] and len(result.runs) == 50
 
 
+HIERARCHY = {"topology": "hierarchy", "branches": "2x2x2", "level1.loss_ratio": 0.2, "nodes": 32}
+
+
+@pytest.mark.ci_cases(1)
+@pytest.mark.parametrize(
+    ("claim", "settings", "runs"),
+    [
+        (
+            "rounds_to_all >= 1.15 * push",
+            {"protocols": ["push", "topology_aware"], **HIERARCHY},
+            140,
+        ),
+        ("rounds_to_all <= 6.5", {"nodes": 64}, 360),
+        ("rounds_to_all <= 20 in 99% of the runs", {"nodes": 4}, 459),
+    ],
+)
+def test_a_true_claim_gets_the_runs_that_it_needs(claim, settings, runs):
+    result = simulate(claim, **settings)
+    assert list_words(result) == ["holds"] and len(result.runs) == runs
+
+
+@pytest.mark.parametrize(("repeats", "word"), [(58, "open"), (59, "holds")])
+def test_the_runs_that_the_user_chose_get_the_whole_error_rate(repeats, word):
+    assert list_words(simulate("rounds_to_all <= 20", nodes=4, repeats=repeats)) == [word]
+
+
 @pytest.mark.thorough
-def test_a_test_of_a_fixed_sample_gets_no_runs():
-    result = simulate("rounds_to_all <= 20 in 99% of the runs")
-    assert list_words(result) == ["open"] and len(result.runs) == fitted_defaults.MAX_REPEATS
+def test_a_clearly_false_threshold_is_refuted_before_it_could_hold():
+    result = simulate("rounds_to_all <= 1 in 99.99% of the runs", nodes=4)
+    assert list_words(result) == ["refuted"] and len(result.runs) == fitted_defaults.MAX_REPEATS
 
 
 def list_verdicts(result):
-    """Returns what the tests of a fixed sample have found, and their notes."""
+    """Returns what the tests of a fixed sample have found."""
     fixed = [v for v in result.verdicts if v.claim == "expect" and "cap" not in v.details[0]]
-    found = [(v.part, v.verdict, v.runs, v.measured, v.low, v.high, v.p) for v in fixed]
-    return found, [" ".join(each.notes) for each in fixed]
+    return [(v.part, v.verdict, v.runs, v.measured, v.low, v.high, v.p) for v in fixed]
+
+
+FIXED = [
+    "median rounds_to_all(push) <= 1.4",
+    "rounds_to_all(push) <= 0.85 * pull",
+    "core_packets_per_round(push) <= 3.2",
+    "mean core_packets_per_round(push) <= 3.3",
+]
+SMALL = {"protocols": ["push", "pull"], "nodes": 4}
+
+
+def test_all_readers_agree_on_a_result_with_added_runs(capsys):
+    claims = [
+        "rounds_to_all(push) <= 20 in 96% of the runs",
+        "rounds_to_all(push) <= 2 * pull",
+        "mean core_packets_per_round(push) <= 5",
+    ]
+    result = simulate(claims, **SMALL)
+    wanted = list_verdicts(result)
+    assert [each[2] for each in wanted] == [2 * 60, 113, 60]  # 0.96^113 = 0.0099
+    (result.run_dir / analysis_cache.FILE).unlink(missing_ok=True)
+    assert list_verdicts(testbed.load(result.run_dir)) == wanted
+    assert list_verdicts(result.expect(claims)) == wanted
+    main(["show", str(result.run_dir), "--json"])
+    shown = [*map(Verdict.of_row, json.loads(capsys.readouterr().out)["verdicts"])]
+    assert list_verdicts(SimpleNamespace(verdicts=shown)) == wanted
 
 
 @pytest.mark.thorough
-def test_runs_that_are_added_for_a_mean_do_not_enter_a_test_of_a_fixed_sample():
-    fixed = [
-        "median rounds_to_all(push) <= 3",
-        "traffic(push) <= 1.5 * topology_aware",
-        "mean core_packets_per_round(push) <= 20",
+def test_a_verdict_does_not_depend_on_the_other_claims():
+    result = simulate(["mean rounds_to_all <= 1.9", *FIXED], **SMALL)
+    alone = [simulate(claim, **SMALL) for claim in FIXED]
+    assert len(result.runs) > max(len(each.runs) for each in alone)
+    assert sorted(list_verdicts(result)) == sorted(list_verdicts(each)[0] for each in alone)
+
+
+@pytest.mark.thorough
+def test_a_saturated_load_gets_more_runs_of_the_same_length():
+    claim, quiet = "core_packets_per_round <= 17.5", {"plots": False, "progress": False}
+    result = testbed.simulate(
+        "core_load", protocols="push", nodes=16, expect=claim, seed=1, **quiet
+    )
+    assert list_words(result) == ["holds"] and len(result.runs) == 800
+    assert result.tables.batches["rounds"].nunique() == 1
+
+
+@pytest.mark.thorough
+def test_a_sweep_gives_the_whole_error_rate_to_a_comparison_across_its_trials():
+    claims = [
+        "rounds_to_all(push) <= 0.85 * pull",
+        "rounds_to_all(fan_out=3) <= rounds_to_all(fan_out=2)",
     ]
-    protocols = ["push", "topology_aware"]
-    result = simulate(["mean rounds_to_all(push) <= 4.2", *fixed], protocols=protocols)
-    wanted, _ = list_verdicts(simulate(fixed, protocols=protocols))
-    added = len(result.runs) - 100
-    assert added > 0 and len(wanted) == len(fixed)
-    for route in result, testbed.load(result.run_dir), result.expect(fixed):
-        found, notes = list_verdicts(route)
-        assert found == wanted
-        assert all(f"omits {added} added runs" in each for each in notes)
+    quiet = {"plots": False, "progress": False}
+    sweep = testbed.sweep(
+        "latency", over={"fan_out": [2, 3]}, simulate=True, expect=claims, seed=1, **SMALL, **quiet
+    )
+    within, *across = sweep.verdicts
+    assert within.level == 0.995  # a fifth of the error rate, for two pairs
+    assert [(each.level, each.runs) for each in across] == [(0.95, 2 * 60)] * 2
+    assert list_verdicts(testbed.load(sweep.run_dir)) == list_verdicts(sweep)
 
 
 @pytest.mark.thorough
@@ -99,10 +169,28 @@ def test_an_extension_tests_all_runs_of_the_cells_that_it_extends():
     repeats = int(re.search(r"repeats=(\d+)", verdict.remedy)[1])
     assert (wording.word(verdict), verdict.runs) == ("open", 50) and repeats > len(first.runs)
     wider = testbed.simulate("latency", extend=first, nodes=[8], expect=claim, **quiet)
-    runs = {each[2] for each in list_verdicts(wider)[0]}
+    runs = {each[2] for each in list_verdicts(wider)}
     assert runs == {50, (wider.runs["nodes"] == 8).sum()}
     longer = testbed.simulate("latency", extend=first, repeats=repeats, expect=claim, **quiet)
-    assert [each[2] for each in list_verdicts(longer)[0]] == [repeats]
+    assert [each[2] for each in list_verdicts(longer)] == [repeats]
+
+
+@pytest.mark.thorough
+def test_an_extension_keeps_the_looks_of_other_cells_only():
+    quiet = {"plots": False, "progress": False}
+    first = simulate("rounds_to_all <= 20", nodes=4)
+    wider = testbed.simulate("latency", extend=first, nodes=[8], **quiet)
+    assert [(v.runs, v.level) for v in wider.verdicts[-2:]] == [(90, 0.98), (90, 0.9)]
+    longer = testbed.simulate("latency", extend=first, repeats=95, **quiet)
+    assert (longer.verdicts[-1].runs, longer.verdicts[-1].level) == (95, 0.9)
+
+
+@pytest.mark.thorough
+def test_the_budget_counts_the_setup_of_very_small_runs():
+    """Their events take 0.5 ms, but the needed 36,880 runs take over three minutes."""
+    settings = {"protocols": "centralized", "nodes": 8, "access.delay_ms": 2}
+    result = simulate("mean seconds_to_all <= 6 ms", **settings)
+    assert list_words(result) == ["open"] and len(result.runs) == 60
 
 
 @pytest.mark.thorough
