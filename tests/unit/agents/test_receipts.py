@@ -157,7 +157,7 @@ def test_a_push_that_encodes_or_sends_only_ids_runs_but_gets_no_verdict(
     body: str, runs: bool, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     push = registry.load("push").path.read_text(encoding="utf-8")
-    file = changed(tmp_path, push, "begin(id, payload), kept", f"begin(id, {body}), kept")
+    file = changed(tmp_path, push, "begin(id, payload)", f"begin(id, {body})")
     asked = ["--protocol", file, "--set", "nodes=8", "--set", "repeats=10", "--seed", "1"]
     status = cli.main(
         ["simulate", "latency", *asked, "--results", str(tmp_path), "--json", "--no-plots"]
@@ -173,7 +173,7 @@ def test_a_push_that_encodes_or_sends_only_ids_runs_but_gets_no_verdict(
 
 def test_unchecked_payloads_show_in_json_and_refuse_settings_that_need_them(tmp_path, capfd):
     push = registry.load("push").path.read_text(encoding="utf-8")
-    file = changed(tmp_path, push, "begin(id, payload), kept", "begin(id, b''), kept")
+    file = changed(tmp_path, push, "begin(id, payload)", "begin(id, b'')")
     cli.main(["check", file, "--schedules", "2", "--json"])
     assert json.loads(capfd.readouterr().out)["payloads_checked"] is False
     asked = ["--protocol", file, "--set=nodes=8", "--set=check_ms=1", f"--results={tmp_path}"]
@@ -186,7 +186,7 @@ def test_a_push_without_payloads_is_not_supported_by_saturated_runs_either(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     push = registry.load("push").path.read_text(encoding="utf-8")
-    file = changed(tmp_path, push, "begin(id, payload), kept", "begin(id, b''), kept")
+    file = changed(tmp_path, push, "begin(id, payload)", "begin(id, b'')")
     asked = ["C1", "C11", "--simulate", f"--replace=push={file}", "--seed=1", "--json"]
     small = ["--set=nodes=8,12,16,24,32", "--set=repeats=2", "--set=rounds=100"]
     assert cli.main(["validate", *asked, *small, f"--results={tmp_path}"]) == 4
@@ -199,7 +199,7 @@ def test_a_push_that_damages_its_payload_keeps_no_bound(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     push = registry.load("push").path.read_text(encoding="utf-8")
-    file = changed(tmp_path, push, "begin(id, payload), kept", "begin(id, payload[1:]), kept")
+    file = changed(tmp_path, push, "begin(id, payload)", "begin(id, payload[1:])")
     bounded = tmp_path / "bounded.toml"
     bounded.write_text(
         f'[grid]\nprotocol = ["{file}"]\nnodes = [8]\n[protocol.default]\nretention = "forever"\n'
