@@ -145,7 +145,7 @@ def test_ctrl_c_after_the_answer_keeps_the_verdicts_on_bounds(tmp_path):
     file.write_text(
         '[grid]\nprotocol = ["push"]\nnodes = [8]\n[expect]\nrounds_to_all = { most = 0.1 }\n'
     )
-    loaded = experiment.load(str(file))
+    loaded = experiment.load(str(file), repeats=5)
     with pytest.raises(KeyboardInterrupt):
         simulation.run(loaded, folder=tmp_path, progress=Progress(), seed=1, on_summary=interrupt)
     (row,) = read_stored_verdicts(tmp_path / "bound" / "latest")

@@ -356,7 +356,7 @@ def test_the_quick_experiment_decides(folder, protocol, claim, words):
 
 
 @pytest.mark.thorough
-def test_a_refuted_time_states_its_unit_and_the_slower_rate_that_is_open(folder, run_command):
+def test_a_refuted_time_states_its_unit_but_no_uncertain_rate(folder, run_command):
     """The time is linear, but the constant delay hides the slope at the small sizes."""
     done = run_command(
         "testbed simulate ./own.toml --protocol centralized --set access_delay_ms=10 "

@@ -43,7 +43,7 @@ def test_runs_of_unequal_length_keep_their_overall_rate() -> None:
 
 @pytest.mark.long
 def test_table_bound_claim_and_compare_have_the_scatter_of_runs(tmp_path: Path) -> None:
-    result = simulate(tmp_path, f"{BURSTS}[expect]\n{LOAD} = {{ most = 6 }}", seed=3)
+    result = simulate(tmp_path, f"{BURSTS}[expect]\n{LOAD} = {{ most = 6 }}", seed=3, repeats=10)
     loads = result.tables.batches.groupby("first_run")["core_packets"].mean()
     student = scipy.stats.ttest_1samp(loads, 0).confidence_interval
     (row,), (bound,) = (
