@@ -7,16 +7,12 @@ runs give 0.74 to 0.99. Any other metric gets no interval if all its values are 
 say nothing about the variance.
 """
 
-import math
 from collections.abc import Mapping
 from typing import Any
 
-import numpy as np
-import scipy
-
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.stats.clustered import estimate_share
-from testbed.analysis.stats.estimates import Floats, Interval
+from testbed.analysis.stats.estimates import Floats, compute_hall_interval
 
 STUDENT_KEYS = ("mean", "sd", "low", "high", "n", "infinite", "draws")
 """The keys of an entry with Student's interval; see `cell_row.Entry`."""
@@ -45,22 +41,10 @@ def fit_interval(
     if high - low <= _EQUAL_TOLERANCE * abs(mean):
         return replaced | {"low": None, "high": None}
     if len(samples) >= _MIN_SKEWED_SAMPLES and entry["sd"] > _EQUAL_TOLERANCE * abs(mean):
-        skewed = _compute_hall_interval(samples, level)
+        skewed = compute_hall_interval(samples, level)
         low, high = min(low, skewed.low), max(high, skewed.high)
     floor, ceiling = traits(metric).find_range(row["nodes"], samples)
     low, high = max(low, floor), min(high, ceiling)
     if (low, high) == (entry["low"], entry["high"]):
         return entry
     return replaced | {"low": low, "high": high}
-
-
-def _compute_hall_interval(samples: Floats, level: float) -> Interval:
-    """Inverts Hall's cubic transformation of the t statistic, which removes its skewness."""
-    count, mean, sd = len(samples), samples.mean(), samples.std(ddof=1)
-    skewness = np.mean(((samples - mean) / sd) ** 3)
-    scaled_quantile = scipy.special.ndtri((1 + level) / 2) / math.sqrt(count)
-    shifted = np.array([scaled_quantile, -scaled_quantile]) - skewness / (6 * count)
-    root = np.cbrt(1 + skewness * shifted)
-    # This equals 3 (root - 1) / skewness, but is also defined for symmetric samples.
-    low, high = mean - sd * 3 * shifted / (root**2 + root + 1)
-    return Interval(float(low), float(high))

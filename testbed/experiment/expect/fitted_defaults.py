@@ -44,8 +44,9 @@ def raise_repeats(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell,
     limit. Saturated cells stay as they are, because their repeats divide their rounds."""
     # A limit on a percentile gets its runs later, and only if it is not refuted first.
     fixed = (bound for bound in bounds if bound.baseline or not bound.of_mean)
-    hardest = max(fixed, key=count_needed_runs, default=None)
-    needed = min(count_needed_runs(hardest, count_looks(cells)), MAX_REPEATS) if hardest else 0
+    looks = count_looks(cells)
+    hardest = max(fixed, key=lambda bound: count_needed_runs(bound, looks), default=None)
+    needed = min(count_needed_runs(hardest, looks), MAX_REPEATS) if hardest else 0
     is_short = [cell.run.kind != "saturated" and cell.run.repeats < needed for cell in cells]
     if hardest and any(is_short):
         notice = f"repeats is raised to {needed} to test the bound {hardest}"

@@ -1,6 +1,7 @@
 """Tests a limit on a mean load, such as `core_packets_per_round <= 40`, with Student's t-test.
 
-Each sample is already a mean over many rounds or runs, so it is close to normally distributed.
+Each sample is already a mean over many rounds or runs, but bursts can still skew it. A claim with
+several looks allows for that. A single test does not, so that stored results keep their verdicts.
 A finding's `blocks` are the reasons that rule out any verdict.
 """
 
@@ -8,6 +9,8 @@ import math
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
+
+import numpy as np
 
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.load import between_groups, independent_runs, loads
@@ -19,14 +22,15 @@ from testbed.verdicts import load_samples
 from testbed.verdicts.bounds import means, reliability, samples
 from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.selection import Arm
-from testbed.verdicts.verdict import Finding
+from testbed.verdicts.verdict import ALPHA, Finding
 
 
 def evaluate_load(
-    bound: Bound, cell: Arm, tables: RunTables, statistics: Mapping[str, Any]
+    bound: Bound, cell: Arm, tables: RunTables, statistics: Mapping[str, Any], alpha: float
 ) -> tuple[Finding, Change | None]:
     """Returns the result of the test, and a change to the experiment if more runs alone would not
-    decide it. A claim that begins with "mean" is tested on the results table's `statistics`."""
+    decide it. A claim that begins with "mean" is tested on the results table's `statistics`.
+    `alpha` is the error rate of this look."""
     finding = means.start_finding(bound, cell, tables)
     values: list[float] = []
     place, candidates = "", 1
@@ -50,6 +54,9 @@ def evaluate_load(
     else:
         standard_error = statistics["sd"] / math.sqrt(count)
         mean = estimates.Estimate(statistics["mean"], standard_error, count - 1)
+    if alpha < ALPHA:
+        tested = means.collect_samples(bound.metric, cell, tables) if bound.mean else values
+        mean = _allow_for_skewness(mean, np.asarray(tested, float), alpha)
     index = samples.get_cell_index(cell)
     mean = between_groups.add_idle_error(mean, bound.metric, tables, index)
     p_support, p_refute = _compute_p_values(bound, mean, candidates)
@@ -78,6 +85,25 @@ def evaluate_load(
         refutation=refutation,
     )
     return finding, None
+
+
+def _allow_for_skewness(
+    mean: estimates.Estimate, values: estimates.Floats, alpha: float
+) -> estimates.Estimate:
+    """Returns the mean with an error that makes a one-sided test at `alpha` as strict as the longer
+    side of the two-sided interval at `alpha`, by Student's or by Hall's method.
+
+    Runs that lack their share of bursts have both a low mean and a low variance. So five plain
+    tests at 1% confirm a limit at the mean of 50 exponential loads in 7% of the experiments, and
+    of lognormal ones in 14%. Such runs also understate the skewness, so Hall's correction at the
+    same one-sided level still leaves 8%."""
+    if len(values) < 2 or np.allclose(values, values[0], rtol=1e-8, atol=0):
+        return mean
+    own = estimates.mean(values)
+    student, hall = own.interval(1 - alpha), estimates.compute_hall_interval(values, 1 - alpha)
+    reach = max(student.high - own.value, hall.high - own.value, own.value - hall.low)
+    one_sided_reach = own.interval(1 - 2 * alpha).high - own.value
+    return replace(mean, se=mean.se * reach / one_sided_reach)
 
 
 def _compute_p_values(

@@ -185,6 +185,17 @@ def _collect_values(metric: str, cell: Arm, tables: RunTables) -> pd.Series[floa
     return rows.reindex(columns=[key, metric]).set_index(key)[metric].dropna().astype(float)
 
 
+def collect_samples(metric: str, cell: Arm, tables: RunTables) -> Floats:
+    """Returns the independent samples of a metric of runs or batches."""
+    return _average_draws(_collect_values(metric, cell, tables), tables)
+
+
+def _average_draws(values: pd.Series[float], tables: RunTables) -> Floats:
+    """Averages the values of runs that shared their random faults into one sample."""
+    draws = np.array(fault_draws.label_runs(tables, values.index))
+    return np.asarray(values.groupby(draws).mean(), float)
+
+
 def _find_extremes(bound: Bound, cell: Arm, values: Floats) -> Interval:
     """Returns the lowest and the highest value that the test allows for in an unseen run. The
     second is the cap."""
@@ -216,10 +227,7 @@ def evaluate_values(
     """Adds the test's result to a finding, and returns the change that would decide it if it is
     open. `values` are finite, and the true ones may be lower by up to `lateness`.
     `extremes` is their range, if they are not values of the bound's metric."""
-    # Runs that shared their random faults are averaged into one sample.
-    draws = np.array(fault_draws.label_runs(tables, values.index))
-    highest: Floats = np.asarray(values.groupby(draws).mean(), float)
-    lowest: Floats = np.asarray((values - lateness).groupby(draws).mean(), float)
+    highest, lowest = _average_draws(values, tables), _average_draws(values - lateness, tables)
     extremes = extremes or _find_extremes(bound, cell, highest)
     lowest = np.maximum(lowest, extremes.low)
     support, refutation = _test_limits(bound, lowest, highest, extremes)

@@ -241,5 +241,5 @@ def _apply_test(
     if bound.metric in PERCENTILES:
         return percentile_limits.evaluate_percentile(bound, cell, tables)
     if means.is_load(bound.metric, cell.cells[0]):
-        return load_limits.evaluate_load(bound, cell, tables, statistics)
+        return load_limits.evaluate_load(bound, cell, tables, statistics, alpha)
     return means.evaluate_mean(bound, cell, tables)

@@ -12,9 +12,9 @@ from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.evaluation.expect import comparison_claims
 from testbed.experiment import load
 from testbed.experiment.expect import claim_parser
-from testbed.experiment.expect.bound import Bound, to_fields
+from testbed.experiment.expect.bound import LOOKS, Bound, to_fields
 from testbed.summary.verdicts import wording
-from testbed.verdicts.bounds import load_limits, looks, means, thresholds
+from testbed.verdicts.bounds import load_limits, looks, means, samples, thresholds
 from testbed.verdicts.verdict import ALPHA
 from tests import synthetic
 from tests.generated import known_ratios
@@ -87,6 +87,11 @@ def test_the_first_look_does_not_depend_on_other_claims():
     assert cell.run.repeats == 90 and [runs for _, runs in cell.first_looks] == [50, 90]
 
 
+def test_the_planned_runs_cover_a_threshold_beside_a_comparison_of_percentiles():
+    cell = load_cell("p95 <= 2 * pull", THRESHOLD, protocols=["push", "pull"])
+    assert cell.run.repeats == 90  # the comparison needs 71
+
+
 def test_there_is_one_look_if_the_user_chose_the_runs():
     assert not load_cell(THRESHOLD, repeats=200).first_looks
     assert (
@@ -147,14 +152,31 @@ def test_a_threshold_at_its_boundary_rarely_holds(percent):
     assert held <= MOST_HELD
 
 
-def test_a_load_at_its_boundary_rarely_holds():
-    bound = Bound("core_packets_per_round", most=4)
-    held = count_held(
-        "core_packets_per_round <= 4",
+@pytest.mark.parametrize(
+    "draw",
+    [
         lambda rng, runs: rng.poisson(4, runs),
-        lambda loads: load_limits._compute_p_values(bound, estimates.mean(loads), 1)[0],
-    )
-    assert held <= MOST_HELD
+        lambda rng, runs: rng.lognormal(math.log(4) - 0.5, 1, runs),
+    ],
+    ids=["Poisson", "lognormal"],
+)
+def test_a_load_at_its_boundary_rarely_holds(draw):
+    def compute_p(loads):
+        mean = load_limits._allow_for_skewness(estimates.mean(loads), loads, ALPHA / LOOKS)
+        return load_limits._compute_p_values(Bound("core_packets_per_round", most=4), mean, 1)[0]
+
+    assert count_held("core_packets_per_round <= 4", draw, compute_p) <= MOST_HELD
+
+
+@pytest.mark.parametrize(("alpha", "holds"), [(ALPHA, True), (ALPHA / LOOKS, False)])
+def test_only_a_load_with_several_looks_allows_for_skewness(alpha, holds, monkeypatch):
+    loads = [1.0] * 45 + [11.0] * 5  # Student's test has p = 0.003
+    monkeypatch.setattr(load_limits, "_collect_samples", lambda *_: (loads, "the core", 1))
+    claim = "core_packets_per_round <= 3.25"
+    [bound], tables = claim_parser.parse(claim), make_tables(claim, loads)
+    [cell] = samples.list_cells(tables)
+    finding, _ = load_limits.evaluate_load(bound, cell, tables, {}, alpha)
+    assert (finding.p_support <= alpha) == holds
 
 
 @pytest.mark.long
@@ -162,8 +184,8 @@ def test_a_mean_at_its_boundary_rarely_holds():
     bound, rng, held = Bound("rounds_to_all", most=5, mean=True), np.random.default_rng(1), 0
     for _ in range(EXPERIMENTS):
         values = rng.choice([4.3, 39.3], 800, p=[0.98, 0.02])
-        samples = (values[:runs] for runs in (50, 200, 800))
-        held += any(means._test_limits(bound, x, x, Interval(0, 40))[0].p <= ALPHA for x in samples)
+        firsts = (values[:runs] for runs in (50, 200, 800))
+        held += any(means._test_limits(bound, x, x, Interval(0, 40))[0].p <= ALPHA for x in firsts)
     assert held <= MOST_HELD
 
 
@@ -171,10 +193,10 @@ def compare_at_looks(factor, own, baseline):
     """Returns the verdict on two samples of 800 runs."""
     bound, rows = Bound("traffic", most=factor, baseline="base"), []
     schedule = list_looks("traffic <= 1 * pull")
-    for protocol, samples in ("own", own), ("base", baseline):
+    for protocol, values in ("own", own), ("base", baseline):
         first_runs = {}
         for look in schedule:
-            row = known_ratios.make_row(bound, protocol, samples[: look.runs])
+            row = known_ratios.make_row(bound, protocol, values[: look.runs])
             changed = {name: row[name] for name in ("runs", "traffic")}
             first_runs[str(look.runs)] = {"changed": changed, "missing": []}
         fields = [[*look._replace(omitted_runs=800 - look.runs)] for look in schedule]
