@@ -256,7 +256,8 @@ def decide(
     family of a claim; claims that it does not name are one family. A claim that was run under
     several sets of conditions adds its further findings to its family. `alphas` has the error rates
     of families that were already judged at earlier looks. `among` is the number of families in the
-    whole validation: they share one error rate for the refutation of true claims.
+    whole validation: they share one error rate for the refutation of true claims. The rate of false
+    support is not divided among them, because that would take many more emulated runs.
     """
     of = families or {}
     steps: dict[int, tuple[estimates.Step, estimates.Step]] = {}
