@@ -71,13 +71,18 @@ class Change:
     """The new impairments of the directions that have changed."""
     is_queue_change: bool = False
     """Whether the user has changed queues with `tc`."""
-    time_ns: int = field(default_factory=time.monotonic_ns)
+    time_ns: int = 0
+    """When the change was made, on the agents' clock."""
 
 
 class ChangeListener:
     """Subscribes to the netlink notifications of all nodes, and converts them into changes."""
 
-    def __init__(self, net: Network, impairments: Callable[[], Impairments]) -> None:
+    def __init__(
+        self, net: Network, impairments: Callable[[], Impairments], now_ns: Callable[[], int]
+    ) -> None:
+        """`now_ns` reads the agents' clock."""
+        self._now_ns = now_ns
         self._read_impairments, self._impairments = impairments, impairments()
         self._down: set[Any] = set()
         """The interfaces that are down."""
@@ -122,7 +127,12 @@ class ChangeListener:
             if _LINKS in subjects and self._down.isdisjoint(self._ends[node]):
                 subjects.discard(_ROUTES)
             for subject in sorted(subjects - expected):
-                yield Change("", f"new {subject} at {node}", is_queue_change=subject == _QUEUES)
+                yield Change(
+                    "",
+                    f"new {subject} at {node}",
+                    is_queue_change=subject == _QUEUES,
+                    time_ns=self._now_ns(),
+                )
 
     def read_impairment_changes(self) -> Iterator[Change]:
         """Yields the change of loss, delay or rate since the last call, if there is one."""
@@ -136,7 +146,7 @@ class ChangeListener:
                 new_losses.add(impairment.loss_ratio)
         if changed:
             text = f"loss {100 * max(new_losses):g}%" if len(new_losses) == 1 else "links changed"
-            yield Change("weather", text, impairments=changed)
+            yield Change("weather", text, impairments=changed, time_ns=self._now_ns())
 
     def _read_link_changes(self, node: Any) -> Iterator[Change]:
         """Yields a change for each link of a node that went down or up since the last call."""
@@ -157,7 +167,12 @@ class ChangeListener:
             if was_up != self._down.isdisjoint(ends):
                 state = "down" if was_up else "up"
                 names = tuple(sorted(end.node.name for end in ends))
-                yield Change(f"link_{state}", f"link {'-'.join(names)} {state}", link=names)
+                yield Change(
+                    f"link_{state}",
+                    f"link {'-'.join(names)} {state}",
+                    link=names,
+                    time_ns=self._now_ns(),
+                )
 
 
 def _raise_open_file_limit(nodes: int) -> None:

@@ -132,6 +132,18 @@ class Gossip:
         else:
             notices.warn("there is no partition to heal")
 
+    def wait(self, *, rounds: float | None = None, seconds: float | None = None) -> None:
+        """Lets the hosts gossip for a number of `rounds` or `seconds`. Give one of the two."""
+        if (rounds is None) == (seconds is None):
+            raise UsageError("wait: give either rounds or seconds, such as wait(rounds=20)")
+        if rounds is not None:
+            seconds = check_positive("rounds", rounds) * self.round_s
+        monitor = self._state.controller.monitor
+        monitor.check()
+        monitor.wait(check_positive("seconds", seconds))
+        monitor.record_changes()
+        monitor.check()
+
     def core_load(self, rounds: float = 20) -> float:
         """Measures the core load for the given number of rounds, in packets per round. After
         `multicast().wait()`, that is the load while all hosts gossip. Before the first multicast,

@@ -158,7 +158,7 @@ class Run:
         return self.load(sample).core_packets - self.load(self.samples[0]).core_packets
 
     def round_of(self, time_ns: int) -> float:
-        """Converts a monotonic time into fractional rounds since the run's start."""
+        """Converts a time on the agents' clock into fractional rounds since the run's start."""
         return (time_ns - self.start_ns) / 1e9 / self.order.round_s
 
     def add_records(self, piece: collector.Piece) -> None:
@@ -183,7 +183,7 @@ class Monitor:
         self.round_s = round_s = order.round_s
         self.injector = FaultInjector(session, (), Timeline((), (), {}, {}, {}), round_s)
         self.changes = [*listener.at_start]
-        self._changes_recorded_ns = time.monotonic_ns()
+        self._changes_recorded_ns = self.session.now_ns()
         plugin = catalog.load(order.protocol)
         self._data_types = {kind for kind, message in plugin.messages.items() if message.DATA}
         self.detects_failures = plugin.protocol.REPORTS_FAILURES or bool(
@@ -195,7 +195,7 @@ class Monitor:
         self.running: list[Run] = []
         self.failure = ""
         """Why the agents or the counters have stopped working. Empty while they work."""
-        self.datagrams = DatagramTally(session.graph.nodes)
+        self.datagrams = DatagramTally(session.graph.nodes, session.now_ns)
         self._unsampled_late_ns: list[NDArray[Any]] = []
         """The lateness of the events that were read since the last sample."""
         self._offsets: dict[Path, int] = {}
@@ -214,6 +214,15 @@ class Monitor:
             raise TestbedError(f"{self.failure}; fix the problem, and start the gossip again")
         if self._closed.is_set():
             raise TestbedError("this gossip has stopped; start it again")
+
+    def wait(self, seconds: float) -> None:
+        """Lets time pass on the agents' clock."""
+        self.wait_until(self.session.now_ns() + round(seconds * 1e9))
+
+    def wait_until(self, time_ns: int) -> None:
+        """Waits until a time on the agents' clock, or until the agents or the counters fail."""
+        while not self.failure and (remaining_ns := time_ns - self.session.now_ns()) > 0:
+            time.sleep(min(remaining_ns, self._round_ns) / 1e9)
 
     def start(self, orders: Sequence[Order], network: Description) -> list[Run]:
         """Starts a run for each start command in `orders`, and returns the runs once their sources
@@ -239,7 +248,7 @@ class Monitor:
             if session.program and any(order.messages for order in orders):
                 self._sample_before_start(runs)
                 has_exact_start = True
-            time.sleep(max(0, start_ns - time.monotonic_ns()) / 1e9)
+            self.wait_until(start_ns)
         except KeyboardInterrupt:  # the caller gets no runs, so it could never stop them
             self.stop(runs)
             raise
@@ -254,9 +263,9 @@ class Monitor:
         send all its packets at once, and heartbeats at any time. If this sample comes too late, the
         runs keep the earlier one."""
         start_ns = runs[0].start_ns
-        time.sleep(max(0, (start_ns - time.monotonic_ns()) / 1e9 - lead_s))
+        self.wait_until(start_ns - round(lead_s * 1e9))
         reading = self.sample()._replace(time_ns=start_ns)
-        if time.monotonic_ns() < start_ns:
+        if self.session.now_ns() < start_ns:
             for run in runs:
                 run.samples[0] = reading
 
@@ -312,11 +321,11 @@ class Monitor:
                 for each in self._listener.read_impairment_changes():
                     time_ns = self._changes_recorded_ns if by_testbed else each.time_ns
                     self.changes.append(replace(each, time_ns=time_ns))
-                self._changes_recorded_ns = time.monotonic_ns()
+                self._changes_recorded_ns = self.session.now_ns()
 
     def compute_fault_state(self, run: Run) -> State:
         """Returns which hosts are up now, and which can reach each other."""
-        now_ns = time.monotonic_ns()
+        now_ns = self.session.now_ns()
         return convert_to_faults(
             [*self.changes], run.network.graph, now_ns, now_ns, self.round_s
         ).state
@@ -357,9 +366,9 @@ class Monitor:
         with self.lock:
             if self.failure or self._closed.is_set():
                 return self._all_samples[-1]
-            before_ns = time.monotonic_ns()
+            before_ns = self.session.now_ns()
             counts, by_run = self.session.read_counters(), self.session.read_by_run()
-            time_ns = (before_ns + time.monotonic_ns()) // 2
+            time_ns = (before_ns + self.session.now_ns()) // 2
             self.read_traces()
             lateness, run_loads = self._summarize_lateness(), {}
             gossiping = self.list_gossiping_runs() if self.running else []
@@ -385,9 +394,8 @@ class Monitor:
         intervals = max(1, int(rounds / max(1, rounds_apart)))
         for number in range(1, intervals + 1):
             due_ns = samples[0].time_ns + rounds * self._round_ns * number / intervals
-            remaining_ns = due_ns - time.monotonic_ns()
-            if remaining_ns > 0 or number == intervals:
-                time.sleep(max(0, remaining_ns) / 1e9)
+            if due_ns > self.session.now_ns() or number == intervals:
+                self.wait_until(round(due_ns))
                 samples.append(self.sample())
         self.record_changes()
         return samples
@@ -480,7 +488,7 @@ class Monitor:
                     self.failure = deaths[0].text if deaths else ""
                     self.changes += self._listener.read_reported_changes()
                     self._close_complete_runs()
-                    if time.monotonic_ns() >= self._next_sample_ns:
+                    if self.session.now_ns() >= self._next_sample_ns:
                         self._record_round()
             except Exception as error:  # `check` raises it in the user's thread
                 self.failure = str(error) or repr(error)

@@ -94,7 +94,9 @@ class PacketBalance:
         # `order` is the agents' start command. Large messages get larger socket buffers.
         large = order.payload_bytes > MAX_SMALL
         self._socket_capacity = kernel_counts.socket_capacity(LARGE_BUFFER_BYTES * large)
-        self.loss_periods = LossPeriods(links, {host.name for host in self._hosts})
+        self.loss_periods = LossPeriods(
+            links, {host.name for host in self._hosts}, self._session.now_ns
+        )
         self._checks: list[Check] = []
         self._first: _Reading | None = None
         """The reading from the start of the current accounting period."""
@@ -127,7 +129,7 @@ class PacketBalance:
         changes = self._list_changes()
         if changes and self._checks:  # runs that passed a check before the change stay valid
             since_ns = max(since_ns, self._checks[-1].until_ns)
-        self._checks.append(Check(since_ns, time.monotonic_ns(), error, not_checked))
+        self._checks.append(Check(since_ns, self._session.now_ns(), error, not_checked))
         if error or not_checked or changes or not self._monitor.running:
             self._restart_period(last)
 

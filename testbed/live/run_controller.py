@@ -54,7 +54,7 @@ class RunController:
         self._links_checked_ns = 0
         session = LiveSession(network.net, self.layout, order, trace_folder)
         stack.enter_context(session)
-        listener = ChangeListener(network.net, self.links.read_by_direction)
+        listener = ChangeListener(network.net, self.links.read_by_direction, session.now_ns)
         stack.callback(listener.close)
         self.monitor = Monitor(session, listener, order)
         stack.callback(self.monitor.close)
@@ -175,11 +175,11 @@ class RunController:
         for run in self.monitor.running:
             if run.closed is None or run.closed.time_ns > self._links_checked_ns:
                 run.link_lateness = run.link_lateness or lateness
-        self._links_checked_ns = time.monotonic_ns()
+        self._links_checked_ns = self.monitor.session.now_ns()
         return lateness.text if lateness else ""
 
     def warn_of_unexplained_loss(self, since_ns: int, until_ns: int = 0) -> None:
         """Warns if the packet balance has failed in an interval, which ends now by default."""
-        check = self.balance.get_result(since_ns, until_ns or time.monotonic_ns())
+        check = self.balance.get_result(since_ns, until_ns or self.monitor.session.now_ns())
         if check.error:
             notices.warn(f"no verdict will use these runs: {check.error}")

@@ -1,7 +1,6 @@
 """One multicast on a running network: `testbed.Spread` for scripts, and the `Rumor` behind it."""
 
 import math
-import time
 from collections.abc import Iterator
 
 import pandas as pd
@@ -26,13 +25,12 @@ class Rumor:
         run = self.run
         if timeout_s:
             timeout_s = check_positive("timeout_s", timeout_s)
-        # `Horizon` decides when to stop waiting. `run.order` has the run's settings.
-        horizon = Horizon(WaitLimit(time.monotonic_ns(), run.order.round_s, timeout_s))
+        horizon = Horizon(WaitLimit(self.monitor.session.now_ns(), run.order.round_s, timeout_s))
         self.monitor.reopen(run)
         try:
             while horizon.update(self._read_status()) is not Phase.ENDED:
                 self.monitor.check()
-                time.sleep(2 * POLL_S)
+                self.monitor.wait(2 * POLL_S)
                 yield
         finally:
             if not run.end:
@@ -44,7 +42,9 @@ class Rumor:
 
     def _read_status(self) -> RunStatus:
         reached = len(self.get_arrival_rounds())
-        return RunStatus(time.monotonic_ns(), reached, is_complete=self.run.end is not None)
+        return RunStatus(
+            self.monitor.session.now_ns(), reached, is_complete=self.run.end is not None
+        )
 
     def check_balance(self) -> None:
         """Warns if the links' configured loss does not explain all packets lost in this run."""

@@ -7,7 +7,6 @@ later ones. `gossip.order` has the settings with which the agents were started.
 """
 
 import math
-import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -52,7 +51,7 @@ def measure_current_load(gossip: GossipState, rounds: float) -> float:
         controller.balance.check()
     else:
         controller.balance.begin()
-    start_ns = time.monotonic_ns()
+    start_ns = monitor.session.now_ns()
     lengths = [rounds]
     if gossip.measurer.can_saturate:
         lengths = pace.split_rounds(rounds, gossip.order.round_s)
@@ -72,7 +71,7 @@ def measure_saturated_load(gossip: GossipState, rounds: int | None, repeats: int
             f"{gossip.protocol} does not gossip a rumor forever with these settings; call "
             "multicast() and core_load()"
         )
-    concurrency, start_ns = controller.choose_concurrency(), time.monotonic_ns()
+    concurrency, start_ns = controller.choose_concurrency(), controller.monitor.session.now_ns()
     cell = gossip.measurer.make_saturated_cell(rounds)
     is_steady = saturation.is_steady(cell)
     if repeats is None and is_steady:
@@ -91,7 +90,7 @@ def measure_saturated_load(gossip: GossipState, rounds: int | None, repeats: int
                     raise TestbedError(
                         f"{spread}; to measure the load from the other hosts, call core_load()"
                     )
-            time.sleep(saturation.plan_timer_warm_up(cell) * round_s)
+            controller.monitor.wait(saturation.plan_timer_warm_up(cell) * round_s)
             # A rumor tends to complete between loss bursts, which would bias the measurement.
             for shaper in controller.links.list_shapers():
                 shaper.redraw_states()

@@ -1,7 +1,7 @@
 """Counts the drops of a running network's lossy links in consecutive periods, for saved runs."""
 
-import time
 from collections import Counter
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -25,8 +25,9 @@ class LossPeriod(NamedTuple):
 class LossPeriods:
     """Divides the links' cumulative drop counts into periods. `hosts` are the hosts' names."""
 
-    def __init__(self, links: LinkImpairments, hosts: set[str]) -> None:
-        self._links, self._hosts = links, hosts
+    def __init__(self, links: LinkImpairments, hosts: set[str], now_ns: Callable[[], int]) -> None:
+        """`now_ns` reads the agents' clock."""
+        self._links, self._hosts, self._now_ns = links, hosts, now_ns
         self._kinds: dict[frozenset[str], str] = {}
         """The kinds of the topology's own links between routers, by their ends."""
         if graph := links.net.graph:
@@ -53,7 +54,7 @@ class LossPeriods:
                     self._start_counts[key, occurrences[key]] = counts
                     counts = _subtract(counts, start_counts.get((key, occurrences[key]), (0, 0)))
                 links.append(LinkCounts(self._classify(each), (each.loss_ratio,), counts))
-            now_ns = time.monotonic_ns()
+            now_ns = self._now_ns()
             if links and self._since_ns:
                 backends = {each.backend for each in directions}
                 backend = "netem" if "netem" in backends else min(backends)

@@ -50,8 +50,8 @@ class Measurement:
     records: Sequence[collector.Piece]
     """The agents' trace records, in chunks."""
     loads: Sequence[tuple[int, Load]]
-    """Pairs of a monotonic time and the counts at that time. Empty if the counters could not tell
-    this run from another."""
+    """Pairs of a time on the agents' clock and the counts then. Empty if the counters could not
+    tell this run from another."""
     counter_rows: Mapping[tuple[str, str], int]
     """The row in `Load.amounts` of each link (sender, receiver) and router (name, name) that has a
     counter."""

@@ -7,7 +7,6 @@ run's `order` is the command that started it on the agents.
 """
 
 import itertools
-import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -141,7 +140,7 @@ class Measurer:
                 run.captured_records = []
             first, *_, last = samples = monitor.sample_rounds(rounds)
             if self.can_saturate:  # stalled agents record their lateness only when they resume
-                time.sleep(min(monitor.round_s, _MAX_OVERDUE_WAIT_S))
+                monitor.wait(min(monitor.round_s, _MAX_OVERDUE_WAIT_S))
             after = monitor.sample()
             snapshots = [
                 replace(

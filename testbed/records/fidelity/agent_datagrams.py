@@ -1,6 +1,7 @@
 """Counts the datagrams that agents sent and read, from the records of their traces."""
 
 import time
+from collections.abc import Callable
 from typing import Any
 
 import numpy as np
@@ -22,14 +23,15 @@ def select_datagrams(records: NDArray[Any]) -> tuple[NDArray[np.bool_], NDArray[
 class DatagramTally:
     """The datagrams of each node since `restart`, while the agents go on."""
 
-    def __init__(self, nodes: int) -> None:
-        self._nodes = nodes
+    def __init__(self, nodes: int, now_ns: Callable[[], int] = time.monotonic_ns) -> None:
+        """`now_ns` reads the agents' clock."""
+        self._nodes, self._now_ns = nodes, now_ns
         self.surplus = 0
         """The datagrams read less those sent, since the agents started."""
         self.restart()
 
     def restart(self) -> None:
-        self.since_ns = time.monotonic_ns()
+        self.since_ns = self._now_ns()
         self.sent = np.zeros(self._nodes, np.int64)
         self.received = np.zeros(self._nodes, np.int64)
         self.has_multicasts = False

@@ -10,7 +10,7 @@ from testbed.live import monitor as monitoring
 
 
 def test_a_reading_that_began_before_the_last_arrival_ends_no_run(monkeypatch, tmp_path: Path):
-    clock = SimpleNamespace(now_ns=0, monotonic_ns=lambda: clock.now_ns)
+    clock = SimpleNamespace(now_ns=0)
 
     def read_slowly() -> SimpleNamespace:
         """Two packets cross the core at 110 ns, early in the second reading."""
@@ -18,12 +18,11 @@ def test_a_reading_that_began_before_the_last_arrival_ends_no_run(monkeypatch, t
         clock.now_ns += 100
         return load
 
-    monkeypatch.setattr(monitoring, "time", clock)
     monkeypatch.setattr(monitoring.Monitor, "_poll_session", lambda self: None)
     monkeypatch.setattr(monitoring.Monitor, "_make_load", lambda self, load: load)
     monkeypatch.setattr(monitoring, "FaultInjector", MagicMock())
     session = MagicMock(trace=tmp_path, read_counters=read_slowly, read_by_run=lambda: None)
-    session.graph.nodes = 2
+    session.graph.nodes, session.now_ns, session.skipping = 2, lambda: clock.now_ns, None
     order = SimpleNamespace(round_s=1.0, protocol="push", run=1)
     monitor = monitoring.Monitor(session, MagicMock(), order)
     run = monitoring.Run(order, None, 105, {0: 105, 1: 120}, monitor.alive, [*monitor.samples])
