@@ -12,9 +12,12 @@ if __name__ == "__main__":  # as a script: enter the project's .venv, and start 
     import sys
 
     sys.dont_write_bytecode |= "SUDO_UID" in os.environ
-    sys.path[0] = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-    from topologies.script import main
-
+    folder = os.path.dirname(os.path.abspath(__file__))
+    sys.path[0] = folder if os.path.isdir(f"{folder}/topologies") else os.path.dirname(folder)
+    try:
+        from topologies.script import main
+    except ModuleNotFoundError:
+        sys.exit("cannot find the testbed; move this file into the clone's top directory")
     sys.exit(main(__file__))
 
 from itertools import product

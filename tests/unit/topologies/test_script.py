@@ -148,3 +148,21 @@ def test_without_an_environment_the_remedy_is_make_setup(
     assert left.value.code == 1
     assert "cannot import mininet, and there is no" in (said := capsys.readouterr().err)
     assert said.endswith("; run `make setup`\n")
+
+
+def run_copy(folder: Path) -> subprocess.CompletedProcess[str]:
+    """Runs a copy of a topology with a Python that, like the system's, lacks the project."""
+    copy = shutil.copy(script.ROOT / "topologies" / "hierarchy.py", folder / "campus.py")
+    return subprocess.run([sys.executable, "-ES", copy], capture_output=True, text=True)
+
+
+def test_a_copy_in_the_top_directory_finds_the_clone(tmp_path: Path) -> None:
+    (tmp_path / "topologies").mkdir()
+    (tmp_path / "topologies" / "script.py").write_text("main = print")
+    assert run_copy(tmp_path).stdout == f"{tmp_path / 'campus.py'}\n"
+
+
+def test_a_copy_outside_the_clone_gets_a_remedy(tmp_path: Path) -> None:
+    done = run_copy(tmp_path)
+    assert (done.returncode, done.stderr.count("\n")) == (1, 1)
+    assert done.stderr.endswith("move this file into the clone's top directory\n")
