@@ -6,9 +6,11 @@ import shlex
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from random import Random
+from typing import Any, cast
 
 from agents.options import OptionError, suggest_names
+from agents.seeds import derive_seed
 from testbed.errors import UsageError
 from testbed.experiment.programs import catalog
 from testbed.live import gossip_settings, interrupts, user_netems
@@ -18,11 +20,13 @@ from testbed.live.prompt import progress_tables
 from testbed.records import atomic_files, lab_boundary
 from topologies.formats.wiring import abbreviate_distinct_names
 from topologies.parameters.setting_names import parse_level_number
+lazy from testbed.evaluation.rows.cell_row import Row
 lazy from testbed.live.gossip import Gossip, get_gossip_state
 lazy from testbed.live.gossip_state import GossipState
 lazy from testbed.live.link_losses import describe_drops
 lazy from testbed.live.saving.gossip_save import save_gossips
 lazy from testbed.live.spread import Spread, get_rumor
+lazy from testbed.reports.terminal.outcome import Outcome
 
 NAMES = (
     *("gossip", "rumor", "watch", "loss", "kill", "restart", "partition", "heal"),
@@ -205,11 +209,30 @@ class GossipCommands:
 
     def do_kill(self, line: str) -> None:
         """Crash the agents of hosts, or of a subnet, until `restart` or the next `gossip`.
-        Usage: kill HOST [HOST ...]"""
-        if not line.split():
-            raise UsageError("write `kill HOST [HOST ...]`")
-        self._get_gossip().kill(*line.split())
+        Usage: kill HOST [HOST ...]
+               kill 50%               that fraction of the live hosts, chosen at random"""
+        names = line.split()
+        if not names or ("%" in line and len(names) > 1):
+            raise UsageError("write `kill HOST [HOST ...]`, or a percentage such as `kill 50%`")
+        if "%" in line:
+            names = self._draw_live_hosts(names[0])
+        self._get_gossip().kill(*names)
+        if "%" in line:
+            self._print(f"killed {' '.join(names)}")
         self._print_agents(hint=self._get_state().controller.monitor.detects_failures)
+
+    def _draw_live_hosts(self, percentage: str) -> list[str]:
+        """Returns the names of that percentage of the live hosts. The gossip's seed reproduces the
+        choice."""
+        state = self._get_state()
+        hosts, monitor = state.controller.hosts, state.controller.monitor
+        count = round(_parse_ratio(percentage, "50%") * len(monitor.alive))
+        if not count:
+            raise UsageError(
+                f"{percentage} of {len(monitor.alive)} live hosts is no host; raise the percentage"
+            )
+        rng = Random(derive_seed(state.order.seed, "kill", len(monitor.changes)))
+        return hosts.list_names(rng.sample(sorted(monitor.alive), count))
 
     def do_restart(self, line: str) -> None:
         """Restart killed agents. With most protocols, they have forgotten all rumors.
@@ -338,8 +361,11 @@ class GossipCommands:
             raise UsageError("write `save NAME` or `save NAME label=TEXT`, with one name")
         self._get_gossip()  # raises an error if no agents were started
         states = [get_gossip_state(gossip) for gossip in get_gossips(self.mn)]
-        save_gossips(states, name, label).show()
-        self._print(f"saved; `testbed report {shlex.quote(name)}` generates a report")
+        result = save_gossips(states, name, label)
+        seed, health = result.tables.manifest["seed"], dict(result.tables.health)
+        rows = cast("list[Row]", result.summary)
+        Outcome(result.run_dir, name, seed, health, rows).show_table()
+        self._print(f"saved; `testbed show {shlex.quote(name)}` adds the footnotes and notes")
 
     def complete_gossip(self, text: str, line: str, begin: int, _end: int) -> list[str]:
         _, *words = line[:begin].split()
@@ -384,13 +410,13 @@ class GossipCommands:
         print(text, file=self.stdout, flush=True)
 
 
-def _parse_ratio(text: str) -> float:
+def _parse_ratio(text: str, example: str = "0.3 or 30%") -> float:
     if text == "1":  # Mininet's `loss` is in percent
         raise UsageError("1 is ambiguous; write 1% or 100%")
     with suppress(ValueError):
         if 0 <= (ratio := float(text.removesuffix("%")) / (100 if "%" in text else 1)) <= 1:
             return ratio
-    raise UsageError(f"{text} is not a valid fraction; write it as 0.3 or 30%")
+    raise UsageError(f"{text} is not a valid fraction; write it as {example}")
 
 
 def _import_uninterrupted(module: str) -> None:

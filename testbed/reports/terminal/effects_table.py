@@ -81,6 +81,17 @@ def show(
             console.say(line, indent=INDENT)
 
 
+def show_bare(console: Terminal, answer: Answer) -> None:
+    """Prints only the tables and their captions, or the whole answer if it has no table."""
+    if not answer.tables:
+        show(console, answer)
+    signs = _ASCII if console.options.ascii_only else {}
+    for table in answer.tables:
+        lines, texts = _fit_to_width(table, MAX_CELLS, console.width, signs)
+        console.unbroken("\n".join([*lines, ""]))
+        console.say("".join(texts.notes[:1]).translate(signs), indent=INDENT)
+
+
 def list_opening_lines(answer: Answer) -> list[str]:
     """Returns the lines above the table, or the whole answer if it has no table."""
     if answer.given_headline is not None:

@@ -150,6 +150,14 @@ class Outcome:
             for remark in self.remarks:
                 console.say(remark, indent=effects_table.INDENT)
 
+    def show_table(self) -> None:
+        """Prints only the table, the reasons why runs are void, and the path of the results."""
+        console = Terminal()
+        effects_table.show_bare(console, self._answer)
+        for reason in self._describe_health():
+            console.say(f"not healthy: {reason}", style="yellow", indent=2)
+        console.unbroken(f"results: {self.run_dir}")
+
     def show_verdicts(self) -> None:
         """Prints the verdicts, the warnings and notes, and the paths of the plots and results."""
         console = Terminal()

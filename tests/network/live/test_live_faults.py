@@ -149,13 +149,17 @@ def test_the_prompt_shows_faults_and_saves(tmp_path: Path, monkeypatch) -> None:
         "watch": "(?s)  heal\n.*h1 reached 4 of 4.*h4 reached 4 of 4",
         "rumor h2 &": "sent from h2",
         "rumor stop": "the rumor from h2",
-        "save": "results: results/live/",
+        "kill 10%": "10% of 4 live hosts is no host",
+        "kill 50%": r"killed h\d h\d\nlive agents: 2 of 4",
+        "kill 49%": r"killed h\d\nlive agents: 1 of 4",
+        "save": r"\nresults: results/live/\S+\nsaved; `testbed show live`",
     }
     typed = "\n".join(dialogue)
     _, *answers, _ = piped(typed, "two_subnets", "--nodes", "4").stdout.split("mininet> ")
     for pattern, answer in zip(dialogue.values(), answers, strict=True):
         assert re.search(pattern, answer), answer
     assert len(testbed.load("live").runs) == 3
+    assert "faults:" not in answers[-1]
 
 
 @pytest.mark.long
