@@ -64,8 +64,8 @@ class Gossip:
         self.spreads = state.spreads
 
     def multicast(self, source: Any = None) -> Spread:
-        """Sends a rumor from `source`, which defaults to the first live host. The rumor starts
-        about 0.1 s after the call. This method does not wait for the rumor to spread.
+        """Sends a rumor from `source`, which defaults to the first live host. In real time, the
+        rumor starts about 0.1 s after the call. This method does not wait for it to spread.
 
         Each multicast is a separate run, with fresh protocol state on all hosts. This call also
         ends earlier rumors that have reached all live hosts or died out. Other rumors keep
@@ -133,7 +133,8 @@ class Gossip:
             notices.warn("there is no partition to heal")
 
     def wait(self, *, rounds: float | None = None, seconds: float | None = None) -> None:
-        """Lets the hosts gossip for a number of `rounds` or `seconds`. Give one of the two."""
+        """Lets the hosts gossip for a number of `rounds` or `seconds`. Give one of the two.
+        Unlike `time.sleep`, this also advances virtual time."""
         if (rounds is None) == (seconds is None):
             raise UsageError("wait: give either rounds or seconds, such as wait(rounds=20)")
         if rounds is not None:

@@ -19,7 +19,7 @@ from testbed.experiment.probes import agent_imports
 from testbed.experiment.programs import catalog
 from testbed.experiment.settings import RunSettings
 from testbed.experiment.sources import check_no_passwords
-from testbed.live import gossip_settings, notices
+from testbed.live import gossip_settings, notices, virtual_time
 from testbed.live.impairments import Direction
 from testbed.live.layout import Layout
 from testbed.live.monitor import Run
@@ -62,6 +62,8 @@ class GossipState:
             source = _resolve_protocol_source(protocol, self._folder)
             # `order` is the start command for the agents, with the settings that all runs share.
             self.order = gossip_settings.make_order(source, hosts, settings)
+            if network.links.clock == "skip":
+                virtual_time.check_gossip(self.order, network.links)
             self._resources = stack.pop_all()
         plugin = catalog.load(source)
         fresh_imports.check_variables(source)

@@ -12,7 +12,7 @@ from typing import Any
 
 from testbed.emulator.network import Network
 from testbed.emulator.network.impaired_links import Cable
-from testbed.emulator.shaping import Shaper, ShapingCounts
+from testbed.emulator.shaping import Shaper, ShapingCounts, hashed_loss
 from testbed.emulator.shaping.backend import Backend, Port, all_ports
 from testbed.emulator.shaping.backend_choice import BACKENDS, choose_for
 from testbed.emulator.shaping.frame_relay import Relay
@@ -37,6 +37,8 @@ class LinkImpairments:
 
     def __init__(self, net: Network) -> None:
         self.net = net
+        self.clock = "real"
+        """With "skip" (virtual time), the kernel applies only the links' loss."""
         self._ports: Ports = {}
         """All ports of the graph, as `reshape_ports` last set them. Empty before its first call."""
         self._backend: Backend | None = None
@@ -76,7 +78,7 @@ class LinkImpairments:
         including those that a script has set with `net.shaping.change`."""
         if self.net.graph is None:
             return {}
-        shaped_ports = self.net.shaping.wanted if self.net.shaping else {}
+        shaped_ports = self.net.shaping.wanted if self.net.shaping and self.clock == "real" else {}
         ports = {}
         for port in self._ports.values() or all_ports(self.net.graph):
             if is_selected is None or is_selected(*get_direction(port)):
@@ -175,11 +177,16 @@ class LinkImpairments:
         need one. A new backend also shapes the lossless ports, because they may get loss later.
         The default seed comes from `random`, so that a script can seed the losses."""
         ports = self.select_ports() | changed
+        old = self.net.shaping or Shaper(self.net, None, [])
+        if self.clock == "skip":
+            with interrupts.postpone():
+                self.net.shaping = hashed_loss.change(old, self.net, ports.values())
+                self._ports = ports
+            return
         backend = choose_for([*ports.values()], BACKENDS)
         # A port's `later` has examples of the impairments that it must be ready to get later.
         later = (Impairment(loss_ratio=0.5),) if backend.changes else ()
         wanted = [replace(port, later=later) for port in ports.values()]
-        old = self.net.shaping or Shaper(self.net, None, [])
         if seed is None:
             seed = random.getrandbits(32)
         with interrupts.postpone():

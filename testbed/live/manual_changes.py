@@ -26,14 +26,14 @@ def describe_differences(links: LinkImpairments, *, has_links_down: bool) -> str
     """Returns a phrase for the queues and routes that differ from the network's graph, or "" if
     there are none. Routes are compared only while all links are up."""
     phrases = []
-    if queues := abbreviate_distinct_names(_list_user_queues(links)):
+    if queues := abbreviate_distinct_names(list_user_queues(links)):
         phrases.append(f"the queues that tc has set on {queues}")
     if not has_links_down and (pairs := abbreviate_distinct_names(_list_rerouted_pairs(links.net))):
         phrases.append(f"the changed routes from {pairs}")
     return " and ".join(phrases)
 
 
-def _list_user_queues(links: LinkImpairments) -> Iterator[str]:
+def list_user_queues(links: LinkImpairments) -> Iterator[str]:
     """Yields the links and devices on which the user has added or changed a queue."""
     yield from map("->".join, links.list_altered_directions())
     net, shaped_devices = links.net, set()

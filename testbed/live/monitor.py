@@ -1,11 +1,11 @@
-"""Records the counters and the agents' events of a live session in a background thread.
+"""Records the counters and the agents' events of a live session as time passes.
 
 The monitor reads all counters once per round, and when a multicast starts or has reached every
 host. It limits the number of records that it keeps per run, so gossip can continue for hours.
 
-The agents write their events as records into trace files. A `Piece` is a chunk of a trace:
-(records, the host of each record, the number of torn or unreadable records). A session's `fleet` is
-the set of processes that run its agents or external programs.
+In real time, a background thread does this work. Virtual time passes only in the monitor's `wait`
+methods, which do the same work after each step. There, each start of runs, fault and change of the
+network takes one nanosecond, so that their times show the order in which the script made them.
 """
 
 import itertools
@@ -15,7 +15,7 @@ import threading
 import time
 from bisect import bisect
 from collections import deque
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from operator import attrgetter
@@ -28,6 +28,7 @@ from numpy.typing import NDArray
 from agents.parts.membership_notes import FAILED, JOINED
 from agents.trace import Event, Record
 from testbed.emulator.hosts.fault_injector import FaultInjector
+from testbed.emulator.hosts.skip_command import Skip
 from testbed.errors import TestbedError
 from testbed.experiment.faults import KINDS
 from testbed.experiment.faults.timeline import State, Timeline
@@ -175,10 +176,19 @@ class Run:
 
 
 class Monitor:
-    """Reads a live session's counters and traces in a thread. Hold `lock` to use the session, or to
-    read the runs."""
+    """Reads a live session's counters and traces. Hold `lock` to use the session, or to read the
+    runs."""
 
-    def __init__(self, session: LiveSession, listener: ChangeListener, order: Order) -> None:
+    def __init__(
+        self,
+        session: LiveSession,
+        listener: ChangeListener,
+        order: Order,
+        explain_change: Callable[[Change], str] = lambda _: "",
+    ) -> None:
+        """`explain_change` returns why virtual time cannot continue after a change, or ""."""
+        self._explain_change = explain_change
+        self._pause_factor = 0 if session.skipping else _PAUSE_FACTOR
         self.session, self._listener = session, listener
         self.round_s = round_s = order.round_s
         self.injector = FaultInjector(session, (), Timeline((), (), {}, {}, {}), round_s)
@@ -206,7 +216,8 @@ class Monitor:
         self._round_ns = round(round_s * 1e9)
         self._next_sample_ns = self.samples[0].time_ns + self._round_ns
         self._thread = threading.Thread(target=self._poll_session, name="gossip", daemon=True)
-        self._thread.start()
+        if not session.skipping:
+            self._thread.start()
 
     def check(self) -> None:
         """Raises `TestbedError` unless agents and counters work."""
@@ -222,13 +233,50 @@ class Monitor:
     def wait_until(self, time_ns: int) -> None:
         """Waits until a time on the agents' clock, or until the agents or the counters fail."""
         while not self.failure and (remaining_ns := time_ns - self.session.now_ns()) > 0:
-            time.sleep(min(remaining_ns, self._round_ns) / 1e9)
+            if self.session.skipping:
+                self.wait_briefly(time_ns)
+            else:
+                time.sleep(min(remaining_ns, self._round_ns) / 1e9)
+
+    def wait_briefly(self, limit_ns: int) -> None:
+        """Waits for a few milliseconds. In virtual time, it waits until the next round is sampled
+        or a multicast is complete, but at most until `limit_ns`."""
+        if self.session.skipping:
+            self.record_changes()
+            self._skip(limit_ns)
+        else:
+            time.sleep(2 * POLL_S)
+
+    def _skip(self, limit_ns: int) -> None:
+        """Advances virtual time by one step of `wait_briefly`, and records what has happened. A
+        limit in the past only completes the current instant."""
+        session = self.session
+        with interrupts.postpone(), self.lock:
+            if self.failure or self._closed.is_set():
+                return
+            missing = []
+            for run in self.running:
+                if run.end is None and (nodes := self.alive - run.arrivals_ns.keys()):
+                    missing.append((run.number, len(nodes)))
+            until_ns = max(session.now_ns(), min(limit_ns, self._next_sample_ns))
+            try:
+                session.skip_to(Skip(until_ns, missing=missing))
+                self._poll()
+            except TestbedError as error:  # `check` raises it
+                self.failure = str(error)
+
+    def _pass_instant(self, duration_ns: int = 0) -> None:
+        """In virtual time, lets the agents carry out their commands, and all events that are due
+        within `duration_ns`. Does nothing in real time."""
+        if self.session.skipping:
+            self._skip(self.session.now_ns() + duration_ns)
 
     def start(self, orders: Sequence[Order], network: Description) -> list[Run]:
         """Starts a run for each start command in `orders`, and returns the runs once their sources
         have the multicasts."""
         session = self.session
         with self.lock:
+            self._pass_instant(1)
             before = self.sample()
             if session.run_counters:
                 before = before._replace(by_run={each.run: self._make_load([]) for each in orders})
@@ -248,6 +296,7 @@ class Monitor:
             if session.program and any(order.messages for order in orders):
                 self._sample_before_start(runs)
                 has_exact_start = True
+            self._pass_instant()
             self.wait_until(start_ns)
         except KeyboardInterrupt:  # the caller gets no runs, so it could never stop them
             self.stop(runs)
@@ -273,6 +322,7 @@ class Monitor:
         with self.lock:
             self.record_changes()
             self.session.stop([run.number for run in runs])
+            self._pass_instant()
             last = self.sample()
             for run in runs:
                 run.end, run.closed, run.stopped = run.end or last, run.closed or last, last
@@ -296,19 +346,26 @@ class Monitor:
         with interrupts.postpone(), self.lock:
             step, *_ = KINDS[change.kind].steps
             sides = [frozenset(side) for side in change.sides]
+            if self.session.skipping:
+                self.record_changes()
+                self._pass_instant(1)
+            if change.kind == "restart" and self._restart_loses_rumors:
+                for run, node in itertools.product(self.running, change.nodes):
+                    if node in (arrivals_ns := self.session.arrivals_ns[run.number]):
+                        # The node's first arrival becomes history.
+                        run.fault_steps.append((arrivals_ns.pop(node), node, 1))
             time_ns = self.injector.inject(step, change.nodes, sides)
             for run, node in itertools.product(self.running, change.nodes):
-                if node in (arrivals_ns := self.session.arrivals_ns[run.number]):
+                if node in self.session.arrivals_ns[run.number]:
                     if change.kind == "kill":
                         run.fault_steps.append((time_ns, node, -1))
-                    elif self._restart_loses_rumors:  # keep the first arrival only as a step
-                        run.fault_steps.append((arrivals_ns.pop(node), node, 1))
-                    else:
+                    elif not self._restart_loses_rumors:
                         run.fault_steps.append((time_ns, node, 1))
             self.changes.append(replace(change, time_ns=time_ns))
             self.alive = frozenset(range(self.session.graph.nodes)) - self.injector.state.dead
             self.session.await_ready([*self.alive.intersection(change.nodes)])
             self.injector.advance()
+            self._pass_instant()
             self._close_complete_runs()
 
     def record_changes(self, *, by_testbed: bool = False) -> None:
@@ -316,12 +373,20 @@ class Monitor:
         has changed links right after the previous call. Like any fault, that change is recorded
         with the time at which it began."""
         with self.lock:
-            if not self._closed.is_set():
-                self.changes += self._listener.read_reported_changes(by_testbed=by_testbed)
-                for each in self._listener.read_impairment_changes():
-                    time_ns = self._changes_recorded_ns if by_testbed else each.time_ns
-                    self.changes.append(replace(each, time_ns=time_ns))
-                self._changes_recorded_ns = self.session.now_ns()
+            if self._closed.is_set():
+                return
+            changes = [*self._listener.read_reported_changes(by_testbed=by_testbed)]
+            for each in self._listener.read_impairment_changes():
+                time_ns = self._changes_recorded_ns if by_testbed else each.time_ns
+                changes.append(replace(each, time_ns=time_ns))
+            self._changes_recorded_ns = now_ns = self.session.now_ns()
+            if not self.session.skipping:
+                self.changes += changes
+            elif changes:
+                for each in changes:
+                    self.changes.append(replace(each, time_ns=now_ns + 1))
+                    self.failure = self.failure or self._explain_change(each)
+                self._pass_instant(1)
 
     def compute_fault_state(self, run: Run) -> State:
         """Returns which hosts are up now, and which can reach each other."""
@@ -359,7 +424,8 @@ class Monitor:
 
     def close(self) -> None:
         self._closed.set()
-        self._thread.join()
+        if self._thread.is_alive():
+            self._thread.join()
 
     def sample(self) -> Sample:
         """Reads the counters now. After a failure or `close`, it returns the last reading."""
@@ -391,6 +457,8 @@ class Monitor:
         samples = [self.sample()]
         cpu_ns = time.thread_time_ns() - began_ns
         rounds_apart = math.ceil((1 + _PAUSE_FACTOR) * cpu_ns / self._round_ns)
+        if self.session.skipping:
+            rounds_apart = 1
         intervals = max(1, int(rounds / max(1, rounds_apart)))
         for number in range(1, intervals + 1):
             due_ns = samples[0].time_ns + rounds * self._round_ns * number / intervals
@@ -484,14 +552,19 @@ class Monitor:
         while not (self._closed.wait(POLL_S) or self.failure):
             try:
                 with self.lock:
-                    deaths = self.session.deaths()
-                    self.failure = deaths[0].text if deaths else ""
                     self.changes += self._listener.read_reported_changes()
-                    self._close_complete_runs()
-                    if self.session.now_ns() >= self._next_sample_ns:
-                        self._record_round()
+                    self._poll()
             except Exception as error:  # `check` raises it in the user's thread
                 self.failure = str(error) or repr(error)
+
+    def _poll(self) -> None:
+        """Reads the agents' reports, and takes the samples that are due."""
+        for reason in (*self.session.deaths(), self.session.skip_failure):
+            if reason and not self.failure:
+                self.failure = reason.text
+        self._close_complete_runs()
+        if not self.failure and self.session.now_ns() >= self._next_sample_ns:
+            self._record_round()
 
     def _close_complete_runs(self) -> None:
         """Sets `end` and `closed` of each run that has reached all live hosts."""
@@ -517,7 +590,7 @@ class Monitor:
             self.record_changes()
         for samples in (self.samples, *(run.samples for run in self.running)):
             samples.append(sample)
-        pause_end_ns = sample.time_ns + _PAUSE_FACTOR * (time.thread_time_ns() - began_ns)
+        pause_end_ns = sample.time_ns + self._pause_factor * (time.thread_time_ns() - began_ns)
         self._next_sample_ns += (
             (pause_end_ns - self._next_sample_ns) // self._round_ns + 1
         ) * self._round_ns

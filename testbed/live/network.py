@@ -19,10 +19,11 @@ from testbed import sudo_command
 from testbed.emulator.counters.routers import PROTOCOLS
 from testbed.emulator.kernel.nft import NftError
 from testbed.emulator.network import net
+from testbed.emulator.network.nodes import Node
 from testbed.emulator.network.tclinks import TCLink
 from testbed.emulator.routing import neighbour_tables
 from testbed.errors import LabError, UsageError
-from testbed.live import notices
+from testbed.live import notices, virtual_time
 from testbed.live.layout import flatten_nodes, read_layout
 from testbed.live.network_state import (
     NetworkState,
@@ -93,7 +94,10 @@ class InstrumentedNetwork(net.Network):
     def socket(self, host: Any, kind: int = SOCK_DGRAM) -> Socket:
         """Returns an IPv4 socket on a host (UDP by default), which closes with the network."""
         state = self._live_state
-        with enter_namespace(self[state.resolve_node_name(host)]):
+        node = self[state.resolve_node_name(host)]
+        if isinstance(node, Node):
+            node.check_commands_allowed()
+        with enter_namespace(node):
             return state.resources.enter_context(Socket(AF_INET, kind))
 
     def set_loss(self, loss_ratio: float, *hosts: Any, level: int | None = None) -> None:
@@ -181,6 +185,10 @@ class Network(InstrumentedNetwork):
     arguments are topology parameters. If you pass a `Topo` instance or no topology, they are passed
     to Mininet instead.
 
+    With `clock="skip"`, real packets cross the routers, but the agents run in virtual time, which
+    passes only while the script waits for the gossip. With a `seed` for `start_gossip`, the results
+    are then the same on any machine. Features that need real time raise `UsageError`.
+
     Call `start` or use a `with` statement to build the network. An unprivileged user must do this
     inside a lab (a private set of namespaces): use `testbed.in_lab` or the pytest fixture
     `start_network`. Raises `UsageError` for an invalid argument.
@@ -192,20 +200,31 @@ class Network(InstrumentedNetwork):
         *,
         nodes: int | None = None,
         loss_ratio: float = 0.0,
+        clock: str = "real",
         **parameters: Any,
     ) -> None:
         self._stopped = False
+        if clock not in ("real", "skip"):
+            raise UsageError(f'clock={clock!r}: give "real", or "skip" for virtual time')
+        self._live_state.links.clock = clock
         self._loss_to_add = check_loss_ratio(loss_ratio)
         """The loss that `start` must add to the hosts' links. A graph already includes it."""
         if isinstance(topology, type) and issubclass(topology, mininet.topo.Topo):
             topology, parameters = topology(**parameters), {}
         if topology is None or isinstance(topology, mininet.topo.Topo):
+            if clock == "skip":
+                raise UsageError(
+                    'clock="skip": a Topo, or a network built node by node, needs real time; give '
+                    'the name of a topology or the path of a Mininet script, or use clock="real"'
+                )
             if nodes is not None:
                 raise UsageError(f"nodes={nodes}: a Topo defines its own hosts; omit nodes")
             parameters = {"link": TCLink, **parameters}
         else:
             is_built_in = isinstance(topology, str) and topology in catalog.names()
             topology = _build_graph(topology, nodes, self._loss_to_add, parameters)
+            if clock == "skip":
+                virtual_time.check_links(topology)
             saved = {key: value for key, value in parameters.items() if key != "hosts"}
             if is_built_in:
                 saved = catalog.fill(topology.name, saved, only_used=True)
@@ -236,6 +255,8 @@ class Network(InstrumentedNetwork):
             state.start()
             if self.graph is not None:
                 state.links.reshape_ports({})
+                if state.links.clock == "skip":
+                    self._forbid_commands(virtual_time.explain_other_traffic(self.graph))
             if self._loss_to_add:
                 hosts = {host.name for host in state.list_end_hosts()}
                 has_links = state.links.add_cable_loss(
@@ -252,12 +273,20 @@ class Network(InstrumentedNetwork):
         call this more than once."""
         if not self._stopped:
             self._stopped = True
+            self._forbid_commands("")
             super().stop()
+
+    def _forbid_commands(self, reason: str) -> None:
+        """Makes all nodes reject commands and sockets with this reason, unless it is empty."""
+        for node in (*self.hosts, *self.routers):
+            node.command_error = reason
 
 
 def add_instruments(network: net.Network) -> None:
-    """Gives a running network the methods of `Network`: gossip, adjustable loss and counters. The
-    network's class may be one that a script has defined."""
+    """Gives a running network the methods of `Network`. Its class may be defined by a script.
+    Raises `UsageError` in virtual time, which cannot pass at a prompt."""
+    if isinstance(network, Network) and get_network_state(network).links.clock == "skip":
+        virtual_time.reject("the prompt")
     kind = type(network)
     if issubclass(kind, net.Network) and not issubclass(kind, InstrumentedNetwork):
         bases = (InstrumentedNetwork,) if kind is net.Network else (kind, InstrumentedNetwork)

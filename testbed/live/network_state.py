@@ -20,6 +20,7 @@ from testbed.emulator.kernel import namespaces
 from testbed.emulator.network import Network, tclinks
 from testbed.emulator.network.nodes import netns_of
 from testbed.errors import ShapingError, TestbedError, UsageError
+from testbed.live import virtual_time
 from testbed.live.impairments import DirectionFilter, LinkImpairments
 from testbed.live.layout import get_peer_node, read_layout, select_routers
 from testbed.live.saving.description import Origin
@@ -153,6 +154,9 @@ class NetworkState:
             raise UsageError(f"{intf}: no option {key}; {suggest_names(key, tclinks.OPTIONS)}")
         with as_usage_error():
             impairment = convert_tclink_options(options)
+        if self.links.clock == "skip":
+            for port in ports.values():
+                virtual_time.check_new_impairment(str(intf), port.impairment, impairment)
         changed = {key: replace(port, impairment=impairment) for key, port in ports.items()}
         with self._record_link_change():
             self.links.reshape_ports(changed)

@@ -348,6 +348,8 @@ class PacketBalance:
             reading.undelivered[name] = ip["InReceives"] - ip["InDelivers"]
             reading.overflows += udp["RcvbufErrors"]
             reading.all_sent += udp["OutDatagrams"]
+        if skipping := self._session.skipping:
+            in_flight["the network", _IN_FLIGHT] += skipping.held
         return reading
 
 

@@ -8,6 +8,7 @@ import time
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -17,7 +18,7 @@ from agents.seeds import derive_seed
 from testbed.errors import TestbedError, UsageError
 from testbed.experiment.plan.orders import Order
 from testbed.experiment.plan.void_reasons import VoidReason
-from testbed.live import notices, pace
+from testbed.live import notices, pace, virtual_time
 from testbed.live.changes import Change, ChangeListener
 from testbed.live.layout import HostNames
 from testbed.live.monitor import Monitor, Run
@@ -52,11 +53,12 @@ class RunController:
         self.layout = describer.layout
         self.hosts = HostNames(self.layout)
         self._links_checked_ns = 0
-        session = LiveSession(network.net, self.layout, order, trace_folder)
+        session = LiveSession(network.net, self.layout, order, trace_folder, self.links.clock)
         stack.enter_context(session)
         listener = ChangeListener(network.net, self.links.read_by_direction, session.now_ns)
         stack.callback(listener.close)
-        self.monitor = Monitor(session, listener, order)
+        explain_change = partial(virtual_time.explain_change, order=order, links=self.links)
+        self.monitor = Monitor(session, listener, order, explain_change)
         stack.callback(self.monitor.close)
         self.balance = PacketBalance(self.links, self.monitor, order)
         stack.callback(self._prepare_shutdown)
@@ -99,6 +101,8 @@ class RunController:
     def _wait_until_drained(self) -> None:
         """Waits until no packet is in flight, unless some host is still sending."""
         monitor = self.monitor
+        if monitor.session.skipping:  # the agents have discarded those of the stopped runs
+            return
         deadline_s = time.monotonic() + _MAX_DRAIN_S
         previous = monitor.sample()
         # The `fleet` is the hosts' processes. External programs may also send between runs.

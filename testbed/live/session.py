@@ -36,7 +36,7 @@ class LiveSession(Session):
     `order` is the agents' start command, and `findings` collects warnings about an external
     program."""
 
-    def __init__(self, net: Network, layout: Layout, order: Order, trace: Path) -> None:
+    def __init__(self, net: Network, layout: Layout, order: Order, trace: Path, clock: str) -> None:
         graph, self.findings = layout.graph, ProgramFindings()
         super().__init__(
             layout.agent_graph or graph,
@@ -46,6 +46,7 @@ class LiveSession(Session):
             options=order.options,
             payload_bytes=order.payload_bytes,
             findings=self.findings,
+            clock=clock,
         )
         self.net, self.layout = net, layout
         self._host_names = [host.name for host in layout.hosts]

@@ -8,7 +8,7 @@ import pandas as pd
 from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus, WaitLimit
 from testbed.live import notices
 from testbed.live.gossip_settings import check_positive
-from testbed.live.monitor import POLL_S, Run, Sample
+from testbed.live.monitor import Run, Sample
 from testbed.live.run_controller import RunController
 from topologies.formats.wiring import abbreviate_distinct_names
 
@@ -21,7 +21,7 @@ class Rumor:
         self.run, self.source = run, source
 
     def poll_until_done(self, timeout_s: float | None = None) -> Iterator[None]:
-        """Yields every few milliseconds until the multicast is complete or the wait times out."""
+        """Yields after each short wait until the multicast is complete or the wait times out."""
         run = self.run
         if timeout_s:
             timeout_s = check_positive("timeout_s", timeout_s)
@@ -30,7 +30,7 @@ class Rumor:
         try:
             while horizon.update(self._read_status()) is not Phase.ENDED:
                 self.monitor.check()
-                self.monitor.wait(2 * POLL_S)
+                self.monitor.wait_briefly(horizon.next_ns)
                 yield
         finally:
             if not run.end:
@@ -146,10 +146,12 @@ class Spread:
     @property
     def core_packets(self) -> int | None:
         """The number of this rumor's packets that crossed the core until the last live host
-        received it. The counters are read a few milliseconds after that. None if there is no core
-        or the counters missed packets. If the nodes are external programs or packets are counted at
-        a switch, concurrent rumors are counted together. If the multicast completed because a host
-        was killed, the reading can be up to one round after the last arrival."""
+        received it. In real time, the counters are read a few milliseconds after that. None if
+        there is no core or the counters missed packets.
+
+        If the nodes are external programs or packets are counted at a switch, concurrent rumors are
+        counted together. If the multicast completed because a host was killed, the reading can be
+        up to one round after the last arrival."""
         if not self._rumor.controller.has_core:
             return None
         last = self._rumor.take_last_sample()

@@ -29,6 +29,8 @@ class SkippingFleet(SharedProcesses):
         """Whether the latest skip has reached its goal."""
         self.last_message_ns = 0
         """When a node last sent or received a message."""
+        self.held = 0
+        """The datagrams that were waiting for their delay at the end of the latest skip."""
         self.failure: VoidReason | None = None
         """The error that stopped the clock, or "". The caller clears it."""
 
@@ -47,7 +49,7 @@ class SkippingFleet(SharedProcesses):
                 self.now_ns = report["now_ns"]
             elif kind == "skipped":
                 self.now_ns, self.reached = report["now_ns"], report["reached"]
-                self.last_message_ns = report["last_message_ns"]
+                self.last_message_ns, self.held = report["last_message_ns"], report["held"]
             yield report
 
     def _start_drivers(self, drivers: int) -> None:

@@ -68,6 +68,8 @@ class Node(mininet.node.Node):
     _as_built = False
     """Whether it is a node of a graph whose routes and ARP entries are all the testbed's. Then a
     fault need not list them before it sets a link down."""
+    command_error = ""
+    """Why the node must not run commands. Empty if it may."""
     _starting = False
     _shell: subprocess.Popen[bytes] | None = None
     _pid: int | None = None
@@ -144,6 +146,7 @@ class Node(mininet.node.Node):
                 environment = None if self._environment == os.environb else self._environment
                 popen = functools.partial(super()._popen, cwd=folder, env=environment)
                 return shell_start.start_shell(self, popen, cmd, params)
+            self.check_commands_allowed()
             dropped_entries.save_before_command(self, cmd)
             process: subprocess.Popen[bytes] = super()._popen(cmd, **params)
         except FileNotFoundError as error:
@@ -160,9 +163,15 @@ class Node(mininet.node.Node):
     def sendCmd(self, *args: Any, **params: Any) -> None:
         """Sends a command to the node's shell, which is started if necessary, without waiting for
         it."""
+        self.check_commands_allowed()
         self._ensure_shell()
         dropped_entries.save_before_command(self, args)
         super().sendCmd(*args, **params)
+
+    def check_commands_allowed(self) -> None:
+        """Raises `UsageError` with `command_error`, if there is one. The shell may still start."""
+        if self.command_error and not self._starting:
+            raise UsageError(f"{self.name}: {self.command_error}")
 
     def monitor(self, *args: Any, **params: Any) -> str:
         """Returns the next output of the running command, as Mininet does."""

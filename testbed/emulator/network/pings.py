@@ -82,6 +82,9 @@ def start(
     net: Any, hosts: Sequence[Any] | None, timeout: Any, measures_rtt: bool = False
 ) -> Iterator[Sequence[Any] | None]:
     """Yields the hosts to pass to Mininet's `ping` or `pingFull`."""
+    for host in net.hosts:
+        if isinstance(host, Node):
+            host.check_commands_allowed()
     if not hosts:  # scripts often set addresses after the start
         neighbour_tables.reserve_entries(net)
     ways = _read_impairments(net)

@@ -4,11 +4,13 @@ It delays nothing. `testbed.emulator.hosts.skipping_process` holds each datagram
 """
 
 import warnings
+from collections.abc import Iterable
 from dataclasses import replace
 
-from testbed.emulator.shaping.backend import Nodes, ports
+from testbed.emulator.shaping.backend import Nodes, Port, ports
 from testbed.emulator.shaping.backend_choice import BACKENDS, choose_for, probe_backend
 from testbed.emulator.shaping.nftables import Nftables
+from testbed.emulator.shaping.reshaping import reshape
 from testbed.emulator.shaping.shaper import Shaper
 from testbed.errors import Notice
 from topologies.graph import Graph, Impairment
@@ -22,28 +24,36 @@ _BACKEND = HashedLoss()
 
 
 def apply(net: Nodes, graph: Graph) -> Shaper:
-    """Applies the losses of a graph, and reads them back. A kernel that cannot hash draws them at
-    random, with a warning. Raises `ShapingError`."""
-    lossy = [
+    """Applies the losses of a graph, and reads them back. Raises `ShapingError`."""
+    return change(Shaper(net, None, []), net, ports(graph))
+
+
+def change(old: Shaper, net: Nodes, wanted: Iterable[Port]) -> Shaper:
+    """Gives the ports their losses, and returns the shaper that now has them. A kernel that cannot
+    hash draws them at random, with a warning. Raises `ShapingError`."""
+    shaped = [
         replace(port, impairment=Impairment(loss_ratio=port.impairment.loss_ratio))
-        for port in ports(graph)
-        if port.impairment.loss_ratio
+        for port in wanted
+        if port.impairment.loss_ratio or (port.router, port.way) in old.wanted
     ]
-    backend = choose_for(lossy, [_BACKEND, *BACKENDS]) if lossy else None
-    if is_random(graph):
+    if not shaped:
+        return old
+    if _needs_missing_hash(port.impairment for port in shaped):
         warnings.warn(
             "warning: this kernel lacks the module nft_hash, so packet loss does not follow the "
             "seed, and runs with clock = skip are not reproducible",
             Notice,
-            stacklevel=2,
+            stacklevel=3,
         )
-    shaper = Shaper(net, backend, lossy)
-    shaper.apply()
-    return shaper
+    return reshape(old, net, choose_for(shaped, [_BACKEND, *BACKENDS]), shaped, seed=0)
 
 
 def is_random(graph: Graph) -> bool:
     """Returns whether the graph's losses will differ between repetitions, because this kernel
     cannot drop datagrams by a hash."""
-    is_lossy = any(0 < each.loss_ratio < 1 for each in graph.impairments())
+    return _needs_missing_hash(graph.impairments())
+
+
+def _needs_missing_hash(impairments: Iterable[Impairment]) -> bool:
+    is_lossy = any(0 < each.loss_ratio < 1 for each in impairments)
     return is_lossy and probe_backend(_BACKEND) is not None

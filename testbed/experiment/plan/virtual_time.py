@@ -13,7 +13,7 @@ from testbed import spelling
 from testbed.errors import UsageError
 from testbed.experiment.cells import Cell
 from testbed.experiment.programs import catalog
-from topologies.graph import PERFECT
+from topologies.graph import PERFECT, Graph
 from topologies.links import impairment_effects, ticket_draws
 
 _STEPS = {
@@ -48,33 +48,46 @@ def list_link_limits(cell: Cell) -> list[str]:
 def find_real_time_need(cell: Cell, *, without_limits: bool = False) -> str:
     """Returns the feature that keeps a cell from running with `clock = "skip"`, such as "a link
     with rate_mbit"; "" if none does. `without_limits` ignores rates and queue limits."""
-    run = cell.run
-    if catalog.find(cell.protocol_source):
-        return f"the program {cell.protocol}"
+    run, graph = cell.run, cell.graph()
+    if need := find_protocol_need(cell.protocol_source, run.payload_bytes, graph):
+        return need
     if run.agents == "process":
         return "agents = process"
-    if run.payload_bytes > MAX_SMALL:
-        return f"payload_bytes = {run.payload_bytes} (over {MAX_SMALL:,})"
-    graph = cell.graph()
-    links = set(graph.impairments())
     if not without_limits and list_link_limits(cell):
         return f"a link with {list_link_limits(cell)[0]}"
-    for name in (
-        name
-        for name in impairment_effects.FIELDS
-        if name not in (*ticket_draws.SUPPORTED, *_LIMITS)
-    ):
-        if any(getattr(link, name) != getattr(PERFECT, name) for link in links):
-            return f"a link with {name}"
+    if need := find_link_need(graph, without_limits=True):
+        return need
     for fault in cell.faults:
         is_by_chance = 0 < (fault.loss_ratio or 0) < 1
         if fault.reroute_s is not None:
             return f"reroute_s in the fault `{fault}`"
         if is_by_chance or not _STEPS.issuperset(fault.record.steps):
             return f"the fault `{fault}`"
-    if catalog.load(cell.protocol_source).protocol.GROUPS:
-        multicast = f"the IP multicast of {cell.protocol}"
-        if not graph.follows_tree and impairment_effects.any_has_effect(links, "delays"):
+    return ""
+
+
+def find_link_need(graph: Graph, *, without_limits: bool = False) -> str:
+    """Returns the feature of a network's links that needs real time; "" if none does."""
+    links = set(graph.impairments())
+    for name in impairment_effects.FIELDS:
+        if name in ticket_draws.SUPPORTED or (without_limits and name in _LIMITS):
+            continue
+        if any(getattr(link, name) != getattr(PERFECT, name) for link in links):
+            return f"a link with {name}"
+    return ""
+
+
+def find_protocol_need(source: str, payload_bytes: int, graph: Graph) -> str:
+    """Returns the feature of a protocol that needs real time on a network; "" if none does."""
+    plugin = catalog.load(source)
+    if catalog.find(source):
+        return f"the program {plugin.name}"
+    if payload_bytes > MAX_SMALL:
+        return f"payload_bytes = {payload_bytes} (over {MAX_SMALL:,})"
+    if plugin.protocol.GROUPS:
+        multicast = f"the IP multicast of {plugin.name}"
+        has_delays = impairment_effects.any_has_effect(graph.impairments(), "delays")
+        if has_delays and not graph.follows_tree:
             return f"{multicast} with delays on a network with cycles"
         if graph.nodes > ticket_draws.HOST_SEEDS and any(h.receive.loss_ratio for h in graph.hosts):
             return f"{multicast} with loss at over {ticket_draws.HOST_SEEDS} hosts"

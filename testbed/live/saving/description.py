@@ -97,7 +97,7 @@ class Describer:
         origin = self._origin
         new_kinds = {each.kind for each in changes[self._described_changes :]}
         if self._net.graph is not None:
-            self._graph = _apply_impairments(self._graph, impairments)
+            self._graph = apply_impairments(self._graph, impairments)
             self._undescribed = origin.undescribed or self._compare_with_graph(changes)
         # "weather" means new link impairments, and "" a change that no fault describes.
         elif new_kinds & {"", "weather", "link_up"} or self._undescribed:
@@ -164,7 +164,8 @@ class Describer:
         return replace(wiring, routes=routes, wires=[w._replace(up=True) for w in wiring.wires])
 
 
-def _apply_impairments(graph: Graph, current: Impairments) -> Graph:
+def apply_impairments(graph: Graph, current: Impairments) -> Graph:
+    """Returns the graph with the current impairments of its links."""
     hosts = tuple(
         replace(host, receive=current[router, host.name], send=current[host.name, router])
         for host in graph.hosts

@@ -1,5 +1,6 @@
 """Counts the drops of a running network's lossy links in consecutive periods, for saved runs."""
 
+import time
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
@@ -20,6 +21,8 @@ class LossPeriod(NamedTuple):
     until_ns: int
     backend: str
     links: list[LinkCounts]
+    ended_ns: int
+    """The end on the machine's clock, which identifies the period among those of all gossips."""
 
 
 class LossPeriods:
@@ -36,7 +39,7 @@ class LossPeriods:
                 frozenset((each.upper, each.lower)): kinds[each.name] for each in graph.links
             }
         self._periods: list[LossPeriod] = []
-        self._since_ns = 0
+        self._since_ns: int | None = None
         self._start_counts: dict[Any, tuple[int, int]] = {}
         """The counts (dropped, offered) of each link direction at the start of this period."""
 
@@ -55,10 +58,12 @@ class LossPeriods:
                     counts = _subtract(counts, start_counts.get((key, occurrences[key]), (0, 0)))
                 links.append(LinkCounts(self._classify(each), (each.loss_ratio,), counts))
             now_ns = self._now_ns()
-            if links and self._since_ns:
+            if links and self._since_ns is not None:
                 backends = {each.backend for each in directions}
                 backend = "netem" if "netem" in backends else min(backends)
-                self._periods.append(LossPeriod(self._since_ns, now_ns, backend, links))
+                self._periods.append(
+                    LossPeriod(self._since_ns, now_ns, backend, links, time.monotonic_ns())
+                )
             self._since_ns = now_ns
 
     def select(self, start_ns: int, stop_ns: int) -> list[LossPeriod]:

@@ -7,6 +7,7 @@ run's `order` is the command that started it on the agents.
 """
 
 import itertools
+import uuid
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -55,6 +56,9 @@ class Measurer:
         self._controller = controller
         self._monitor, self._balance = controller.monitor, controller.balance
         self._order = order = controller.order
+        self.gossip_id = uuid.uuid4().hex
+        """See `Measurement.gossip_id`."""
+        self._may_be_late = controller.links.clock == "real"
         session = self._monitor.session
         self.counter_rows = {
             (sender, receiver): row
@@ -70,6 +74,7 @@ class Measurer:
             round_s=order.round_s,
             payload_bytes=order.payload_bytes,
             max_horizon_rounds=MAX_HORIZON_ROUNDS,
+            clock=controller.links.clock,
         )
         self._saturated_settings = replace(
             self._settings, kind="saturated", sources="all", warmup_rounds=1
@@ -111,7 +116,8 @@ class Measurer:
         changes_before, discarded = len(self._monitor.changes), 0
         for attempt in itertools.count():
             interval = self._measure_interval(runs, network, rounds, missing)
-            repeatable = interval.runs and len(self._monitor.changes) == changes_before
+            is_unchanged = len(self._monitor.changes) == changes_before
+            repeatable = self._may_be_late and interval.runs and is_unchanged
             if not (repeatable and pace.select_runs_to_repeat(interval.runs, attempt)):
                 break
             notices.warn(f"the machine fell behind, so {rounds:g} rounds are measured again")
@@ -139,7 +145,8 @@ class Measurer:
             for run in runs:
                 run.captured_records = []
             first, *_, last = samples = monitor.sample_rounds(rounds)
-            if self.can_saturate:  # stalled agents record their lateness only when they resume
+            # Stalled agents record their lateness only when they resume.
+            if self.can_saturate and self._may_be_late:
                 monitor.wait(min(monitor.round_s, _MAX_OVERDUE_WAIT_S))
             after = monitor.sample()
             snapshots = [
@@ -159,7 +166,7 @@ class Measurer:
         if last.counter_error:
             raise TestbedError(last.counter_error)
         self._runs_with_load.update(runs)
-        silence = monitor.describe_silence(first, after) if runs else ""
+        silence = monitor.describe_silence(first, after) if runs and self._may_be_late else ""
         late = (
             silence
             or _describe_overdue_rounds(snapshots, last)
@@ -189,6 +196,8 @@ class Measurer:
 
     def select_runs_to_repeat(self, runs: Sequence[Run], attempt: int) -> set[int]:
         """Returns the numbers of the multicasts that an experiment would repeat for lateness."""
+        if not self._may_be_late:
+            return set()
         with self._monitor.lock:
             return pace.select_runs_to_repeat([*self._measure_runs(runs)], attempt)
 
@@ -349,6 +358,7 @@ class Measurer:
             title=title,
             order=run.order,
             gossip_seed=self._order.seed,
+            gossip_id=self.gossip_id,
             code=self._code,
             modules_hash=self._modules_hash,
             settings=settings,

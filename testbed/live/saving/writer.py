@@ -1,12 +1,9 @@
 """Writes the runs of live gossip as an ordinary run directory, and merges later saves into it.
 
 The directory itself is the only state, so the saves may come from several processes. A run is
-identified by its seed and its start time. If it has continued since it was saved, its rows are
-replaced.
-
-A measurement's `order` is the command that started the run on the agents. A "dissemination" run is
-the spread of one rumor, and a "saturated" run measures the load while all hosts gossip. In the
-stored data, a "boot" is one network.
+identified by its gossip, its seed and its start time. If it has continued since it was saved, its
+rows are replaced. In virtual time, a run with the seed, source and cell of another gossip's run is
+a copy, and is not stored.
 """
 
 import os
@@ -71,6 +68,9 @@ _DERIVED_FILES = ("plots", "report.html", "verdicts.json", table_csv.FILE, run_d
 """The files of a run directory that become outdated when runs are added."""
 
 _RESERVED_NAMES = (run_directory.LATEST, "validation", "sweeps", "logs", class_source.FOLDER)
+
+type _RunKey = tuple[str, int, int]
+"""The gossip, the seed and the start time of a run."""
 
 
 def save(
@@ -153,6 +153,11 @@ def _save_runs(
             same_seeds = _describe_repeated_seeds(checkpoints.table("runs"))
             final, tables = _write_run_directory(checkpoints, folder, earlier, sources)
         result = pending_result.conclude_save(final, tables, draws=draws)
+    if merged.copies:
+        same_seeds.append(
+            f"{merged.copies} of the runs had the same seed and conditions as another run, and "
+            "count only once; for more runs, pass a different seed to each start_gossip"
+        )
     for line in (*merged.void_warnings, *merged.comparison_warnings, *same_seeds):
         warnings.warn(line, Notice, stacklevel=1)
     return result
@@ -186,13 +191,15 @@ class _MergedRuns:
         self._stored = stored
         self._script: Mapping[str, Any] = stored.manifest["script"] if stored else {}
         rows = stored.runs.to_dict("records") if stored else []
-        kept = {(row["seed"], row["start_ns"]): row for row in rows}
+        origins = {each["run"]: each for each in self._script.get("origins", ())}
+        rows = [row | origins[row["run"]] for row in rows]
+        kept = {(row["gossip"], row["seed"], row["start_ns"]): row for row in rows}
         stored_cells = stored.manifest["experiment"]["cells"] if stored else ()
         labels = {cell["index"]: cell.get("label") for cell in stored_cells}
         self._new = [
             each
             for each in measurements
-            if not _is_stored(each, kept.get((each.order.seed, each.start_ns)), labels)
+            if not _is_stored(each, kept.get(_identify_run(each)), labels)
         ]
         self._not_checked = [
             f"{NOT_CHECKED}: lost packets of {programs.load(source).name}, because {why}"
@@ -202,7 +209,7 @@ class _MergedRuns:
             if why
         ]
         for each in self._new:
-            kept.pop((each.order.seed, each.start_ns), None)
+            kept.pop(_identify_run(each), None)
         self._kept_runs = {row["run"] for row in kept.values()}
         self._cells: dict[str, Cell] = {}
         used = {row["cell"] for row in kept.values()}
@@ -218,6 +225,13 @@ class _MergedRuns:
         self._cells_of_new_runs = [
             self._register_cell(saved_cells.make_measured_cell(each)) for each in self._new
         ]
+        self.copies = self._remove_copies(kept)
+        """The number of new runs that are not stored, because they are copies."""
+        self._origins = [origins[run] for run in sorted(self._kept_runs)]
+        """The gossip and the source node of each run."""
+        for run, each in enumerate(self._new, int(max(self._kept_runs, default=0)) + 1):
+            source = int(each.order.sources[0])
+            self._origins.append({"run": run, "gossip": each.gossip_id, "source": source})
         for identity, cell in [*self._cells.items()][kept_cells:]:
             self._cells[identity] = protocol_traits.attach_timers(cell)
         self._repeats = Counter(
@@ -226,6 +240,22 @@ class _MergedRuns:
         self.void_warnings: list[str] = []
         """Warnings about the new runs that are void (invalid). `make_checkpoints` sets them."""
         self.comparison_warnings = saved_cells.describe_unequal_conditions([*self._cells.values()])
+
+    def _remove_copies(self, kept: Mapping[_RunKey, Mapping[Any, Any]]) -> int:
+        """Removes the new runs in virtual time that repeat a run of another gossip, and returns
+        their number. `kept` has the rows of the stored runs, with their origins."""
+        owners: dict[tuple[int, int, int], str] = {}
+        for (gossip, seed, _), row in kept.items():
+            owners.setdefault((self._new_cell_indices[row["cell"]], seed, row["source"]), gossip)
+        candidates = [*zip(self._new, self._cells_of_new_runs, strict=True)]
+        self._new, self._cells_of_new_runs = [], []
+        for each, cell in candidates:
+            key = cell, each.order.seed, int(each.order.sources[0])
+            owner = owners.setdefault(key, each.gossip_id)
+            if owner == each.gossip_id or each.settings.clock == "real":
+                self._new.append(each)
+                self._cells_of_new_runs.append(cell)
+        return len(candidates) - len(self._new)
 
     def _register_cell(self, cell: Cell) -> int:
         """Adds a cell unless an identical one is known, and returns its index."""
@@ -264,6 +294,7 @@ class _MergedRuns:
                 "saves": self._script.get("saves", 0) + 1,
                 # For each save, the number of the last run that was stored before it.
                 "runs_before": [*runs_before, last_run],
+                "origins": self._origins,
                 "parameters": derived,
                 "variants": saved_cells.number_variants([*self._cells.values()], derived),
                 "claims": named_claims,
@@ -360,8 +391,8 @@ class _NewRuns(RunTableBuffer):
             self.add_network(self._network_numbers[graph], graph)
         for period in measured.loss_periods:
             periods = self._loss_periods.setdefault(self._network_numbers[graph], [])
-            if period.since_ns not in self._used_periods:
-                self._used_periods.add(period.since_ns)
+            if period.ended_ns not in self._used_periods:
+                self._used_periods.add(period.ended_ns)
                 periods.append(period)
         _, timeline, state, _ = measured.faults
         faulty = state.failed
@@ -422,7 +453,7 @@ class _NewRuns(RunTableBuffer):
                 "boot": boot,
                 "backend": periods[-1].backend if periods else "none",
                 "link_loss": sum_counts(link for each in periods for link in each.links),
-                "loss_periods_ns": [each.since_ns for each in periods],
+                "loss_periods_ns": [each.ended_ns for each in periods],
             }
             self.network_entries.append(entry)
         events = pd.concat(self._events, ignore_index=True)
@@ -443,6 +474,10 @@ class _NewRuns(RunTableBuffer):
         }
         self._write_checkpoint(message_types.renumber_types(experiment, tables), self._run, ())
         return runs
+
+
+def _identify_run(measured: Measurement) -> _RunKey:
+    return measured.gossip_id, measured.order.seed, measured.start_ns
 
 
 def _is_stored(

@@ -1,10 +1,28 @@
-"""How time passes in a script."""
+"""How time passes in a script, in real time and in virtual time (`clock="skip"`)."""
 
+import os
+import signal
+import threading
+from pathlib import Path
+
+import pandas as pd
 import pytest
+from mininet.topolib import TreeTopo
 
-from testbed.errors import UsageError
+import testbed
+from testbed.errors import Notice, UsageError
+from testbed.live.network import add_instruments
+from testbed.records import run_directory
 
-pytestmark = [pytest.mark.network, pytest.mark.filterwarnings("ignore:.* late")]
+pytestmark = [
+    pytest.mark.network,
+    pytest.mark.filterwarnings("ignore:.* late", "ignore:.*fell behind", "ignore:.*missing"),
+]
+
+
+def list_children() -> set[str]:
+    files = Path("/proc/self/task").glob("*/children")
+    return {pid for file in files for pid in file.read_text().split()}
 
 
 def test_wait_lets_rounds_or_seconds_pass(start_network) -> None:
@@ -15,3 +33,124 @@ def test_wait_lets_rounds_or_seconds_pass(start_network) -> None:
     for arguments in {}, {"rounds": 1, "seconds": 1}, {"rounds": -1}, {"seconds": "1"}:
         with pytest.raises(UsageError, match=r"rounds|seconds"):
             gossip.wait(**arguments)
+
+
+@pytest.mark.parametrize("clock", ["skip", pytest.param("real", marks=pytest.mark.thorough)])
+def test_loads_and_times_under_faults_match_a_calculation(start_network, tmp_path, clock) -> None:
+    """Each of 8 hosts sends to all 7 others in each round, and 4 of these are across the core."""
+    net = start_network("two_subnets", nodes=8, level1={"delay_ms": 10}, clock=clock)
+    gossip = net.start_gossip("push", fan_out=7, replacement=False, round_s=0.1, seed=1)
+    exact = 1e-6 if clock == "skip" else 0.05
+    arrivals = gossip.multicast("h1").wait().arrivals().set_index("host")["seconds"]
+    assert arrivals["h8"] - arrivals["h2"] == pytest.approx(0.02, rel=5 * exact)
+    assert gossip.core_load(10) == pytest.approx(8 * 4, rel=exact)
+    net.set_loss(0.5, level=1)  # the core counts what has survived the link into it
+    assert gossip.core_load(40) == pytest.approx(8 * 4 / 2, abs=2)
+    net.set_loss(0, level=1)
+    gossip.kill("h8")
+    assert gossip.core_load(10) == pytest.approx(7 * 4, rel=exact)
+    gossip.restart()
+    gossip.partition("s1")
+    spread = gossip.multicast("h1").wait(timeout_s=0.5)
+    assert spread.missing == ["h5", "h6", "h7", "h8"]
+    with pytest.warns(Notice, match="not all hosts"):
+        assert gossip.core_load(10) == pytest.approx(4 * 4, rel=exact)
+    net.configLinkStatus("r0", "r1", "down")
+    gossip.heal()
+    gossip.wait(rounds=1)
+    with pytest.warns(Notice, match="not all hosts"):
+        assert (gossip.core_load(5), spread.reached) == (0, 4)
+    net.configLinkStatus("r0", "r1", "up")
+    assert spread.wait().reached == 8
+    if clock == "skip":
+        with pytest.warns(Notice, match="is not saved"):
+            tables = run_directory.load(gossip.save(results=tmp_path, plots=False).run_dir)
+        assert not tables.runs["voided"].any()
+        assert not tables.manifest["experiment"]["cells"][0]["faults"]
+
+
+def test_a_seed_gives_identical_tables_and_copies_count_once(start_network, tmp_path) -> None:
+    def measure(protocol: str) -> testbed.Gossip:
+        gossip = net.start_gossip(protocol, seed=1)
+        gossip.measure_spread(3)
+        gossip.measure_load(rounds=20)
+        return gossip
+
+    def save(gossip: testbed.Gossip, name: str):
+        return run_directory.load(gossip.save(name, results=tmp_path, plots=False).run_dir)
+
+    net = start_network("two_subnets", nodes=8, loss_ratio=0.3, clock="skip")
+    first, again = measure("push"), measure("push")
+    one, other = save(first, "one"), save(again, "other")
+    for table in "runs", "events", "batches", "routers":
+        pd.testing.assert_frame_equal(getattr(one, table), getattr(other, table))
+    assert {cell["run"]["clock"] for cell in one.manifest["experiment"]["cells"]} == {"skip"}
+    with pytest.warns(Notice, match="5 of the runs .* count only once"):
+        assert len(save(again, "one").runs) == 5
+    assert len(save(measure("topology_aware"), "one").runs) == 10
+
+
+def test_a_multicast_ends_at_the_instant_of_its_last_arrival(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=8, clock="skip").start_gossip("push", seed=1)
+    spread = gossip.multicast().wait()
+    assert gossip.counts()["time_s"].max() == pytest.approx(spread.seconds)
+    gossip.wait(seconds=10)
+    assert gossip.counts()["time_s"].max() == pytest.approx(spread.seconds + 10)
+
+
+def test_other_traffic_meets_random_loss(start_network) -> None:
+    net = start_network("two_subnets", nodes=4, loss_ratio=0.5, clock="skip")
+    sender = net.socket("h1")
+    net.start_gossip("push")  # makes ARP static
+    for _ in range(200):
+        sender.sendto(bytes(100), (net["h4"].IP(), 5000))
+    assert 50 < net.link_losses()["dropped"].sum() < 150
+
+
+def test_ctrl_c_during_a_wait_loses_no_run_and_leaves_no_process(start_network, tmp_path) -> None:
+    net, before = start_network("two_subnets", nodes=8, clock="skip"), list_children()
+    gossip = net.start_gossip("push", seed=1)
+    gossip.multicast().wait()
+    gossip.save(results=tmp_path, plots=False)
+    gossip.multicast().wait()
+    threading.Timer(0.1, os.kill, (os.getpid(), signal.SIGINT)).start()
+    with pytest.raises(KeyboardInterrupt):
+        gossip.wait(rounds=1e6)
+    net.stop()
+    assert list_children() <= before
+    runs = run_directory.load(gossip.save(results=tmp_path, plots=False).run_dir).runs
+    assert [*runs["voided"]] == [False, False]
+
+
+def test_features_that_need_real_time_are_rejected(start_network) -> None:
+    for arguments in {"level1": {"duplicate_ratio": 0.1}}, {"level1": {"rate_mbit": 1}}:
+        with pytest.raises(UsageError, match="needs real time"):
+            testbed.Network("two_subnets", clock="skip", **arguments)
+    with pytest.raises(UsageError, match="a Topo"):
+        testbed.Network(TreeTopo(), clock="skip")
+    with pytest.raises(UsageError, match="clock='fast'"):
+        testbed.Network("two_subnets", clock="fast")
+    net = start_network("two_subnets", nodes=4, level1={"delay_ms": 5}, clock="skip")
+    for use in (
+        lambda: net.start_gossip("push", payload_bytes=5000),
+        lambda: net["h1"].intf().config(delay="5ms"),
+        lambda: net["h1"].cmd("true"),
+        lambda: net["h1"].popen("true"),
+        lambda: net.socket("h1"),
+        lambda: add_instruments(net),
+        net.pingAll,
+        net.iperf,
+    ):
+        with pytest.raises(UsageError, match='clock="real"'):
+            use()
+    net["h1"].intf().config(loss=10)
+    assert [*net.link_losses()["configured_ratio"]] == [0.1]
+
+
+def test_a_queue_of_the_user_stops_virtual_time(start_network) -> None:
+    net = start_network("two_subnets", nodes=4, clock="skip")
+    gossip = net.start_gossip("push")
+    net["h1"].cmd(f"tc qdisc add dev {net['h1'].intf()} root pfifo")
+    for use in lambda: gossip.wait(rounds=1), net.start_gossip:
+        with pytest.raises(testbed.TestbedError, match="a queue that tc has set"):
+            use()
