@@ -15,9 +15,10 @@ import threading
 import time
 from bisect import bisect
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import cache
 from operator import attrgetter
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -27,6 +28,7 @@ from numpy.typing import NDArray
 
 from agents.parts.membership_notes import FAILED, JOINED
 from agents.trace import Event, Record
+from testbed.emulator.counters.by_run import RouterReading
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.skip_command import Skip
 from testbed.errors import TestbedError
@@ -440,7 +442,7 @@ class Monitor:
             gossiping = self.list_gossiping_runs() if self.running else []
             for run in self.running:
                 if by_run is not None:
-                    run_loads[run.number] = self._make_load(by_run[run.number])
+                    run_loads[run.number] = self._make_run_load(run.number, by_run)
                 if run.end is None and any(other is not run for other in gossiping):
                     run.alone, run.has_mixed_counts = False, by_run is None
             counter_error = self.session.describe_counter_error()
@@ -471,7 +473,20 @@ class Monitor:
     def _make_load(self, counts: Sequence[Count]) -> Load:
         graph = self.session.layout.graph
         amounts = loads.sum_amounts(graph, counts, self._data_types, with_own=True)
-        return Load(select_leaving_core(graph, counts), amounts)
+        return Load(select_leaving_core(graph, counts), lambda: amounts)
+
+    def _make_run_load(self, number: int, readings: Mapping[str, RouterReading]) -> Load:
+        graph = self.session.layout.graph
+
+        def list_counts(routers: Iterable[str]) -> list[Count]:
+            return [count for name in routers for count in readings[name].counts.get(number, ())]
+
+        @cache
+        def sum_amounts() -> loads.Amounts:
+            return loads.sum_amounts(graph, list_counts(readings), self._data_types, with_own=True)
+
+        core_routers = sorted(readings.keys() & (graph.cores | graph.detour_routers))
+        return Load(select_leaving_core(graph, list_counts(core_routers)), sum_amounts)
 
     def describe_lateness(self, first: Sample, last: Sample) -> str:
         """Describes how late the agents were between two samples. Returns "" unless they were so

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from agents.address_table import PORT
-from testbed.emulator.counters.by_run import RunCounters
+from testbed.emulator.counters.by_run import RouterReading, RunCounters
 from testbed.emulator.counters.program_ports import PortCounters
 from testbed.emulator.counters.routers import Counters
 from testbed.emulator.counters.switch_ports import SwitchCounter
@@ -161,13 +161,9 @@ class LiveSession(Session):
             "the counts; stop all rumors, which resets it"
         )
 
-    def read_by_run(self) -> defaultdict[int, list[Count]] | None:
-        """Returns the routers' counts by run number. Returns None for an external program or if
-        switches count packets, because those counters cannot tell runs apart."""
+    def read_by_run(self) -> dict[str, RouterReading] | None:
+        """Reads each router's counters by run. Returns None for an external program or if switches
+        count packets, because those counters cannot tell runs apart."""
         if self.run_counters is None:
             return None
-        by_run: defaultdict[int, list[Count]] = defaultdict(list)
-        for name in self.routers:
-            for run, counts in self.run_counters.read(name)[1].items():
-                by_run[run] += counts
-        return by_run
+        return {name: self.run_counters.take_reading(name) for name in self.routers}

@@ -8,9 +8,11 @@ The sets are emptied after each group of runs. A plain counter of the same datag
 every reading, because a full set drops keys silently.
 """
 
-import struct
+from array import array
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, closing
+from functools import cached_property
+from itertools import batched, chain
 
 from agents.address_table import PORT
 from testbed.emulator.counters import copies
@@ -35,7 +37,40 @@ _RUN_BYTES = (7, 6, 5)
 """The bytes of the envelope (`agents.wire`) that hold the lowest 24 bits of the run, lowest first.
 In the mark they stand above the type, which is byte 0 of the envelope."""
 _UDP_HEADER_BYTES = 8
-_KEY = struct.Struct("=16s16sI")
+
+
+class RouterReading:
+    """One reading of a router's counters by run. It is compact, and is converted into counts only
+    on demand, because that takes longer than the reading."""
+
+    def __init__(
+        self,
+        router: str,
+        names: Mapping[str, str],
+        time_ns: int,
+        elements: Mapping[bytes, tuple[int, int]],
+    ) -> None:
+        self.time_ns = time_ns
+        """The monotonic time of the reading."""
+        self._router, self._names = router, names
+        self._keys = b"".join(elements)
+        self._amounts = array("q", chain.from_iterable(elements.values()))
+
+    @property
+    def packets(self) -> int:
+        return sum(self._amounts[::2])
+
+    @cached_property
+    def counts(self) -> dict[int, list[Count]]:
+        """The counts of each run."""
+        rows: dict[int, list[tuple[str, str, int, int, int]]] = {}
+        keys, amounts = copies.parse_keys(self._keys), batched(self._amounts, 2, strict=True)
+        for (came, went, mark), (packets, size) in zip(keys, amounts, strict=True):
+            run, kind = divmod(mark, 256)
+            rows.setdefault(run, []).append((came, went, kind, packets, size))
+        return {
+            run: copies.make_counts(self._router, self._names, rows[run]) for run in sorted(rows)
+        }
 
 
 class RunCounters:
@@ -83,6 +118,11 @@ class RunCounters:
     def read(self, router: str) -> tuple[int, dict[int, list[Count]]]:
         """Returns the monotonic time of the reading in ns, and the counts of each run since
         `clear`."""
+        reading = self.take_reading(router)
+        return reading.time_ns, reading.counts
+
+    def take_reading(self, router: str) -> RouterReading:
+        """Reads a router's counts since `clear`, without converting them."""
         try:
             due = self._readers[router].read_packets("datagrams") - self._cleared[router]
             time_ns, elements = self._readers[router].read_set("traffic")
@@ -91,19 +131,13 @@ class RunCounters:
                 f"{router}: the packet counters have disappeared; did another program flush the "
                 "nftables rules?"
             ) from error
-        if (keyed := sum(packets for packets, _ in elements.values())) < due:
+        reading = RouterReading(router, self._names[router], time_ns, elements)
+        if (keyed := reading.packets) < due:
             self._complaints[router] = (
                 f"{router}: counted {due} datagrams, but the per-run counters add up to {keyed}; "
                 "the counter set is full or was changed during the run; lower run.concurrent"
             )
-        names = self._names[router]
-        rows: dict[int, list[tuple[str, str, int, int, int]]] = {}
-        for key, amounts in sorted(elements.items()):
-            *devices, mark = _KEY.unpack(key)
-            came, went = (device.rstrip(b"\0").decode() for device in devices)
-            run, kind = divmod(mark, 256)
-            rows.setdefault(run, []).append((came, went, kind, *amounts))
-        return time_ns, {run: copies.make_counts(router, names, rows[run]) for run in rows}
+        return reading
 
     @property
     def miscounted(self) -> list[str]:

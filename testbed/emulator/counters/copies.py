@@ -4,12 +4,21 @@ A copy leaves through the output hook, where it has no input device. So its key 
 the device through which the multicast arrived.
 """
 
-from collections.abc import Iterable, Mapping
+import struct
+from collections.abc import Iterable, Iterator, Mapping
 
 from testbed.records.fidelity.packet_counts import Count
 
 _PREFIX = "/"
 """Linux allows no slash in the name of a device."""
+
+_KEY = struct.Struct("=16s16sI")
+
+
+def parse_keys(keys: bytes) -> Iterator[tuple[str, str, int]]:
+    """Yields the input device, the output device and the mark in each of the concatenated keys."""
+    for came, went, mark in _KEY.iter_unpack(keys):
+        yield came.rstrip(b"\0").decode(), went.rstrip(b"\0").decode(), mark
 
 
 def name_input(mark: int) -> str:

@@ -1,6 +1,6 @@
 """The data of one run of live gossip, from which `writer` creates the rows of a result's tables."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -20,8 +20,13 @@ class Load(NamedTuple):
 
     core: Sequence[Count]
     """The counts whose sum is the core's load."""
-    amounts: loads.Amounts
-    """The packets and bytes of each router and link."""
+    sum_amounts: Callable[[], loads.Amounts]
+    """Computes `amounts`. Most readings of a run's own counts are needed only for the core."""
+
+    @property
+    def amounts(self) -> loads.Amounts:
+        """The packets and bytes of each router and link."""
+        return self.sum_amounts()
 
     @property
     def core_packets(self) -> int:
