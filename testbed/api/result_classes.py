@@ -344,6 +344,18 @@ class Result(_ResultWithVerdicts):
         return _add_varied_settings(over_time.tabulate_intervals(self.tables), self._rows)
 
     @property
+    def recording(self) -> pd.DataFrame:
+        """The routers' load from `start_gossip` until the save, with one row per `gossip`, interval
+        and `router`. The router forwarded `packets` and `bytes` in the `duration_s` seconds from
+        `time_s`. The sums of `core_packets` and `core_bytes` over an interval's rows are the core's
+        load. `changes` names the faults and link changes in the interval. The other columns are
+        `protocol`, `round` and `level`. Raises `UsageError` unless the result is saved live
+        gossip."""
+        from testbed.analysis.queries.load import recording
+
+        return recording.tabulate_recording(self.tables)
+
+    @property
     def routers(self) -> pd.DataFrame:
         """A row for each cell and router: its packets and bytes, per round and in total."""
         from testbed.analysis.queries.load import loads

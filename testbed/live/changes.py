@@ -25,7 +25,8 @@ from testbed.emulator.network.links import channel_of
 from testbed.emulator.network.nodes import netns_of
 from testbed.errors import TestbedError
 from testbed.live.impairments import Direction
-from topologies.graph import PERFECT, Impairment
+from testbed.live.saving.change_names import describe_impairment_change
+from topologies.graph import PERFECT, Graph, Impairment
 
 Impairments = Mapping[Direction, Impairment]
 
@@ -79,10 +80,14 @@ class ChangeListener:
     """Subscribes to the netlink notifications of all nodes, and converts them into changes."""
 
     def __init__(
-        self, net: Network, impairments: Callable[[], Impairments], now_ns: Callable[[], int]
+        self,
+        net: Network,
+        graph: Graph,
+        impairments: Callable[[], Impairments],
+        now_ns: Callable[[], int],
     ) -> None:
         """`now_ns` reads the agents' clock."""
-        self._now_ns = now_ns
+        self._graph, self._now_ns = graph, now_ns
         self._read_impairments, self._impairments = impairments, impairments()
         self._down: set[Any] = set()
         """The interfaces that are down."""
@@ -137,15 +142,12 @@ class ChangeListener:
     def read_impairment_changes(self) -> Iterator[Change]:
         """Yields the change of loss, delay or rate since the last call, if there is one."""
         before, self._impairments = self._impairments, self._read_impairments()
-        changed, new_losses = {}, set()
+        changed = {}
         for direction, impairment in self._impairments.items():
-            previous = before.get(direction, PERFECT)
-            if impairment != previous:
+            if impairment != before.get(direction, PERFECT):
                 changed[direction] = impairment
-            if impairment.loss_ratio != previous.loss_ratio:
-                new_losses.add(impairment.loss_ratio)
         if changed:
-            text = f"loss {100 * max(new_losses):g}%" if len(new_losses) == 1 else "links changed"
+            text = describe_impairment_change(before, changed, self._graph)
             yield Change("weather", text, impairments=changed, time_ns=self._now_ns())
 
     def _read_link_changes(self, node: Any) -> Iterator[Change]:

@@ -224,7 +224,8 @@ class Gossip:
         """Saves the runs so far in a run directory under `results/NAME`, and returns its `Result`.
         Each multicast is a run, and each part of a load measurement is a saturated run. If failures
         are reported after a multicast is complete, its whole time is also saved as a stream. Saving
-        also works after the network has stopped.
+        also works after the network has stopped. The routers' load since `start_gossip`, with every
+        fault and link change, is saved as `Result.recording`, which `plot(x="time")` draws.
 
         If the script saves again under the same name, the new runs are added to that directory.
         The runs are always stored at once, but only the first save with plots draws them at once.

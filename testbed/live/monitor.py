@@ -43,6 +43,7 @@ from testbed.live.impairments import Direction
 from testbed.live.saving.description import Description
 from testbed.live.saving.measurement import Load
 from testbed.live.saving.recorded_faults import convert_to_faults
+from testbed.live.saving.recorder import Recorder, Recording
 from testbed.live.session import LiveSession
 from testbed.records import collector, loads
 from testbed.records.fidelity import health
@@ -215,6 +216,8 @@ class Monitor:
         self._closed = threading.Event()
         self.samples = [self.sample()]
         """One sample per round. `_all_samples` also has those that were taken in between."""
+        self._recorder = Recorder(session.layout.graph, session.nodes_with_counters, round_s)
+        self._recorder.add(self.samples[0].time_ns, self.samples[0].load)
         self._round_ns = round(round_s * 1e9)
         self._next_sample_ns = self.samples[0].time_ns + self._round_ns
         self._thread = threading.Thread(target=self._poll_session, name="gossip", daemon=True)
@@ -280,6 +283,7 @@ class Monitor:
         with self.lock:
             self._pass_instant(1)
             before = self.sample()
+            self._recorder.add(before.time_ns, before.load)  # the start delays the next sample
             if session.run_counters:
                 before = before._replace(by_run={each.run: self._make_load([]) for each in orders})
             # Earlier traffic cannot enter the new runs' counts if it is counted apart or has ended.
@@ -389,6 +393,13 @@ class Monitor:
                     self.changes.append(replace(each, time_ns=now_ns + 1))
                     self.failure = self.failure or self._explain_change(each)
                 self._pass_instant(1)
+
+    def make_recording(self) -> Recording:
+        """Returns the routers' load and the changes, from the start until the latest sample."""
+        with self.lock:
+            last = self._all_samples[-1]
+            lateness = self.describe_lateness(self.samples[0], last)
+            return self._recorder.make_recording(last.time_ns, last.load, self.changes, lateness)
 
     def compute_fault_state(self, run: Run) -> State:
         """Returns which hosts are up now, and which can reach each other."""
@@ -601,8 +612,8 @@ class Monitor:
     def _record_round(self) -> None:
         began_ns = time.thread_time_ns()
         sample = self.sample()
-        if any(run.end is None or run.captured_records is not None for run in self.running):
-            self.record_changes()
+        self._recorder.add(sample.time_ns, sample.load)
+        self.record_changes()
         for samples in (self.samples, *(run.samples for run in self.running)):
             samples.append(sample)
         pause_end_ns = sample.time_ns + self._pause_factor * (time.thread_time_ns() - began_ns)

@@ -55,7 +55,9 @@ class RunController:
         self._links_checked_ns = 0
         session = LiveSession(network.net, self.layout, order, trace_folder, self.links.clock)
         stack.enter_context(session)
-        listener = ChangeListener(network.net, self.links.read_by_direction, session.now_ns)
+        listener = ChangeListener(
+            network.net, self.layout.graph, self.links.read_by_direction, session.now_ns
+        )
         stack.callback(listener.close)
         explain_change = partial(virtual_time.explain_change, order=order, links=self.links)
         self.monitor = Monitor(session, listener, order, explain_change)

@@ -10,18 +10,15 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator
 
-from testbed.evaluation.rows import row_settings
 from testbed.live.spread_series import Points, SpreadSeries
 from testbed.reports.plots import figures
-from testbed.reports.plots.style import captions, theme
+from testbed.reports.plots.style import captions, live_labels, theme
 
 _MAX_NUMBERED_SERIES = 6
 """Up to this many multicasts each get a legend entry. If there are more, those with the same
 protocol and conditions share a style and an entry."""
 _ROUNDS_AFTER_LAST_EVENT = 20
 """The plot ends this many rounds after the last event, because a prompt may be idle for hours."""
-_LABELS_PER_AXIS = 25
-"""Changes share a label if they are closer than the axis length divided by this number."""
 
 _REACH, _LOAD = "live hosts with the rumor", "core packets per round"
 _CONVICTIONS = "failures reported by live hosts"
@@ -42,7 +39,7 @@ def draw(series: Sequence[SpreadSeries]) -> Figure:
     panels = dict(zip(names, figure.axes, strict=True))
     last_round = max(each.last_event_round for each in series) + _ROUNDS_AFTER_LAST_EVENT
     lines: dict[str, Any] = {}
-    marks: dict[str, list[tuple[float, str, str]]] = {name: [] for name in names}
+    marks: dict[str, list[live_labels.Mark]] = {name: [] for name in names}
     style_keys = [
         (each.protocol, _label_series(index, series)) for index, each in enumerate(series)
     ]
@@ -55,16 +52,22 @@ def draw(series: Sequence[SpreadSeries]) -> Figure:
             _draw_series(each, panels, last_round, line_options)
             for panel in _select_panels(each):
                 marks[panel] += [
-                    (at, descriptions, style.colour) for at, descriptions in each.changes
+                    live_labels.Mark(at, text, style.colour) for at, text in each.changes
                 ]
+        # The y axis of each panel takes about five font sizes.
+        panel_width = figure.get_figwidth() / len(names) * 72 / theme.text_size() - 5
+        label_inches, omitted = 0.0, 0
         for label, axes in panels.items():
-            for at, _, colour in marks[label]:
-                axes.axvline(at, color=colour, linewidth=0.9, linestyle=":")
             since = "the multicast" if all(each.source for each in series) else "the start"
-            axes.set(xlabel=f"rounds since {since}", ylabel=label, xlim=0)
+            end = max([axes.get_xlim()[1], *(1.02 * mark.x for mark in marks[label])])
+            axes.set(xlabel=f"rounds since {since}", ylabel=label, xlim=(0, end))
             axes.set_ylim(0, max(1.0, axes.get_ylim()[1]))
             axes.yaxis.set_major_locator(MaxNLocator(6, integer=True))
-            _label_changes(axes, marks[label])
+            inches, count = live_labels.mark_changes(axes, marks[label], panel_width)
+            label_inches, omitted = max(label_inches, inches), max(omitted, count)
+        figure.set_figheight(figure.get_figheight() + label_inches)
+        if omitted:
+            theme.set_footnote(figure, live_labels.describe_omitted_labels(omitted))
         title = "How each rumor spread" if _REACH in names else "Failures reported by the detector"
         theme.set_title(figure, "", title + (", and the core load" if _LOAD in names else ""))
         captions.add_legend(figure, figure.axes, [(line, label) for label, line in lines.items()])
@@ -93,42 +96,11 @@ def _draw_series(
         )
 
 
-def _label_changes(axes: Any, marks: Sequence[tuple[float, str, str]]) -> None:
-    """Writes the labels of faults and link changes. A mark is (round, text, colour)."""
-    groups: list[list[tuple[float, str, str]]] = []
-    for mark in sorted(marks):
-        if not groups or mark[0] - groups[-1][0][0] > axes.get_xlim()[1] / _LABELS_PER_AXIS:
-            groups.append([])
-        groups[-1].append(mark)
-    for group in groups:
-        descriptions = [*dict.fromkeys(text for _, text, _ in group)]
-        colours = {colour for _, _, colour in group}
-        axes.text(
-            group[-1][0] + axes.get_xlim()[1] / 100,
-            0.02,
-            "; ".join([*descriptions[:3], "..."] if len(descriptions) > 3 else descriptions),
-            transform=axes.get_xaxis_transform(),
-            rotation=90,
-            ha="left",
-            va="bottom",
-            color=colours.pop() if len(colours) == 1 else theme.GREY,
-            fontsize=theme.TEXT_SIZE - 2,
-            parse_math=False,
-            bbox={"facecolor": "white", "edgecolor": "none", "alpha": 0.6, "pad": 1},
-        )
-
-
 def _label_series(index: int, all_series: Sequence[SpreadSeries]) -> str:
-    """Returns the legend's text for one of the series. It names the options in which the protocol's
-    other series differ."""
+    """Returns the legend's text for one of the series. It names the options in which any other
+    series differs."""
     series = all_series[index]
-    same_protocol = [other for other in all_series if other.protocol == series.protocol]
-    differing = {
-        key: value
-        for key, value in series.options.items()
-        if any(other.options.get(key) != value for other in same_protocol)
-    }
-    name = row_settings.format_label(series.protocol, row_settings.format_settings(differing))
+    name = live_labels.name_line(series.protocol, series.options, [s.options for s in all_series])
     if len(all_series) <= _MAX_NUMBERED_SERIES:
         name = f"{index + 1}. {name}" + (f" from {series.source}" if series.source else "")
     return ", ".join([name, *series.remarks])

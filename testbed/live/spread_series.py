@@ -26,6 +26,7 @@ class SpreadSeries:
 
     protocol: str
     options: Mapping[str, Any]
+    """The protocol's options, and the settings that all protocols have."""
     source: str
     """The host that sent the multicast. Empty if there is none."""
     remarks: Sequence[str]
@@ -79,7 +80,10 @@ def _make_series(gossip: GossipState, run: Run, spread: Spread | None) -> Spread
             convictions.append((run.round_of(until_ns), len(pairs)))
     return SpreadSeries(
         protocol=gossip.protocol,
-        options=gossip.order.options,
+        options={
+            **gossip.order.options,
+            **{key: getattr(gossip.order, key) for key in ("round_s", "timing", "payload_bytes")},
+        },
         source=spread.source if spread else "",
         remarks=_list_legend_remarks(spread) if spread else ["no rumor"],
         changes=changes,

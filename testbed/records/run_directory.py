@@ -384,8 +384,7 @@ def load_finished(path: Path) -> RunTables:
     schema_checks.check_health(health, path / "health.json")
     has_loads = any((path / f"{name}.parquet").exists() for name in _LOAD_TABLES)
     names = [*TABLES, *(_LOAD_TABLES if has_loads else ())]
-    if (path / "timeline.parquet").exists():
-        names.append("timeline")
+    names += [name for name in ("timeline", "recording") if (path / f"{name}.parquet").exists()]
     tables = {name: _read_table(path, name, stored_format) for name in names}
     for name in _LOAD_TABLES if has_loads else ():
         schema_checks.check_loads(tables[name], tables["batches"], path / f"{name}.parquet")

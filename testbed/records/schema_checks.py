@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from testbed.errors import UsageError
 from testbed.experiment.faults import kinds as fault_kinds
-from testbed.records.tables import AMOUNTS, COLUMNS
+from testbed.records.tables import AMOUNTS, get_columns
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -24,7 +24,7 @@ NUMBERS = frozenset(
     | {"stop_ns", "time_ns", "host", "peer", "type", "origin", "sequence", "hop", "parent", "round"}
     | {"bytes", "value", "node", "batch", "level", "packets", "runs", "rounds", "core_packets"}
     | {"part", "quiet_ns", "own_packets", "own_bytes", *AMOUNTS}
-    | {"returned_packets", "returned_bytes", "duration_ns"}
+    | {"returned_packets", "returned_bytes", "duration_ns", "gossip"}
 )
 """Columns that must hold numbers, in any table."""
 
@@ -81,11 +81,13 @@ _CELL = {
     "run": {"kind": TEXT, "messages": WHOLE, "interval_s": NUMBER},
     "faults": [{"kind": _FAULT, "at_s": OPTIONAL, "for_s": OPTIONAL, "profile?": _PROFILE}],
 }
+_GOSSIP = {"id": TEXT, "gossip": WHOLE, "changes": [{"time_ns": WHOLE, "text": TEXT}]}
 MANIFEST = {
     "experiment": {"name": TEXT, "cells": [_CELL]},
     "metrics?": [TEXT],
     "data_types?": [WHOLE],
     "drawn_types?": TABLE,
+    "script?": {"gossips?": [_GOSSIP], "origins?": [{"run": WHOLE, "gossip": TEXT}]},
     "timelines?": [
         {
             "runs": [WHOLE],
@@ -176,7 +178,7 @@ def check_columns(found: pd.DataFrame, name: str, path: Path) -> None:
     from pandas.api.types import is_bool_dtype, is_numeric_dtype
 
     types = dict(zip(found.columns, found.dtypes, strict=True))
-    for column in COLUMNS[name]:
+    for column in get_columns(name):
         if column not in types:
             raise RunError(f"{path}: has no column {column}; run again, or restore it")
         kinds: dict[str, tuple[Callable[[Any], bool], frozenset[str]]] = {

@@ -89,6 +89,13 @@ COLUMNS: dict[str, tuple[str, ...]] = {
 }
 """The columns that each table has at least; a run directory may hold more."""
 
+RECORDING_COLUMNS = (
+    *("gossip", "time_ns", "duration_ns", "router", "level"),
+    *("packets", "bytes", "core_packets", "core_bytes"),
+)
+"""The columns of the table `recording`. Only saved live gossip has it, and its rows belong to no
+run."""
+
 CELL = (
     "protocol",
     "topology",
@@ -107,10 +114,14 @@ CELL = (
 """The columns of `runs` that distinguish cells in a table or a plot."""
 
 
+def get_columns(name: str) -> tuple[str, ...]:
+    return RECORDING_COLUMNS if name == "recording" else COLUMNS[name]
+
+
 def _make_empty_table(name: str) -> pd.DataFrame:
     import pandas as pd
 
-    return pd.DataFrame(columns=list(COLUMNS[name]))
+    return pd.DataFrame(columns=list(get_columns(name)))
 
 
 @dataclass(frozen=True, eq=False)
@@ -128,7 +139,8 @@ class RunTables:
 
     `routers` and `links` have the load of every router and link, see `testbed.records.loads`. They
     are empty for runs of older versions. So is `timeline`, the core's load over time, see
-    `testbed.records.load_series`.
+    `testbed.records.load_series`. `recording` has the routers' load during all of a live gossip,
+    see `testbed.live.saving.recorder`.
     """
 
     manifest: Mapping[str, Any]
@@ -142,6 +154,7 @@ class RunTables:
     routers: pd.DataFrame = field(default_factory=partial(_make_empty_table, "routers"))
     links: pd.DataFrame = field(default_factory=partial(_make_empty_table, "links"))
     timeline: pd.DataFrame = field(default_factory=partial(_make_empty_table, "timeline"))
+    recording: pd.DataFrame = field(default_factory=partial(_make_empty_table, "recording"))
 
     @property
     def evidence(self) -> str:

@@ -69,18 +69,23 @@ class Ring:
 
     def read(self) -> Iterator[Datagram]:
         """The datagrams captured since the last call; other packets are passed over."""
+        return (datagram for _, datagram in self.read_with_times())
+
+    def read_with_times(self) -> Iterator[tuple[int, Datagram]]:
+        """Like `read`, with the time of each datagram on the clock of `time.time_ns`."""
         while True:
             at = self._next * _FRAME_BYTES
             status, _, captured, _, network = _HEADER.unpack_from(self._memory, at)
             if not status & _OF_USER:
                 return
+            seconds, nanoseconds = struct.unpack_from("=II", self._memory, at + 16)
             kind = _ADDRESS.unpack_from(self._memory, at + 32)[4]
             packet = self._memory[at + network : at + min(_FRAME_BYTES, network + captured)]
             struct.pack_into("=I", self._memory, at, 0)
             self._next = (self._next + 1) % self._packets
             self._seen += 1
             if kind != _OUTGOING and packet[0] >> 4 == 4 and packet[9] == socket.IPPROTO_UDP:
-                yield _datagram(packet)
+                yield seconds * 10**9 + nanoseconds, _datagram(packet)
 
     def lost(self) -> int:
         """Packets that the ring had no room for since the last call; call it after `read`."""

@@ -30,11 +30,12 @@ def save_gossips(
     for gossip in gossips:
         gossip.controller.check_link_lateness()
         if gossip.controller.monitor.running:
-            gossip.controller.balance.check()  # looks for unexplained packet loss
-        for measured in gossip.measurer.collect_measurements(gossip.list_runs()):
-            # A run is identified by its start time and the seed in its start command (`order`).
+            gossip.controller.balance.check()
+        collected = gossip.measurer.collect_measurements(gossip.list_runs())
+        recording = gossip.controller.monitor.make_recording()
+        for measured in collected:
             run_label = labels[gossip].setdefault((measured.order.seed, measured.start_ns), label)
-            measurements.append(replace(measured, label=run_label))
+            measurements.append(replace(measured, label=run_label, recording=recording))
     if not measurements:
         raise UsageError("nothing to save; multicast a rumor first")
     has_new_runs = any(gossip.saved_labels != labels[gossip] for gossip in gossips)

@@ -10,6 +10,7 @@ from testbed.experiment.settings import RunSettings
 from testbed.live.saving.description import Description
 from testbed.live.saving.loss_periods import LossPeriod
 from testbed.live.saving.recorded_faults import RecordedFaults
+from testbed.live.saving.recorder import Recording
 from testbed.records import collector, load_series, loads
 from testbed.records.fidelity.expected_lateness import Window
 from testbed.records.fidelity.packet_counts import Count
@@ -85,3 +86,5 @@ class Measurement:
     overlaps this run. An interval may also overlap other runs."""
     series: Sequence[load_series.Reading] = ()
     """The core load over time. It is valid only if `loads` is not empty."""
+    recording: Recording | None = None
+    """The whole time of the run's gossip, up to the save."""

@@ -39,7 +39,7 @@ from testbed.experiment.plan.replicates import Replicate, make_cell_columns
 from testbed.experiment.probes import protocol_traits
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.sources import Sources
-from testbed.live.saving import pending_result, saved_cells
+from testbed.live.saving import pending_result, recording_table, saved_cells
 from testbed.live.saving.loss_periods import LossPeriod
 from testbed.live.saving.measurement import Measurement
 from testbed.live.saving.script_id import SCRIPT_ID
@@ -151,7 +151,9 @@ def _save_runs(
         merged = _MergedRuns(run_directory.load(earlier) if earlier else None, measurements)
         with closing(merged.make_checkpoints(name, claims, expect)) as checkpoints:
             same_seeds = _describe_repeated_seeds(checkpoints.table("runs"))
-            final, tables = _write_run_directory(checkpoints, folder, earlier, sources)
+            final, tables = _write_run_directory(
+                checkpoints, merged.recording, folder, earlier, sources
+            )
         result = pending_result.conclude_save(final, tables, draws=draws)
     if merged.copies:
         same_seeds.append(
@@ -237,6 +239,7 @@ class _MergedRuns:
         self._repeats = Counter(
             [*(self._new_cell_indices[r["cell"]] for r in kept.values()), *self._cells_of_new_runs]
         )
+        self._gossips, self.recording = recording_table.merge_recordings(stored, measurements)
         self.void_warnings: list[str] = []
         """Warnings about the new runs that are void (invalid). `make_checkpoints` sets them."""
         self.comparison_warnings = saved_cells.describe_unequal_conditions([*self._cells.values()])
@@ -295,6 +298,7 @@ class _MergedRuns:
                 # For each save, the number of the last run that was stored before it.
                 "runs_before": [*runs_before, last_run],
                 "origins": self._origins,
+                "gossips": self._gossips,
                 "parameters": derived,
                 "variants": saved_cells.number_variants([*self._cells.values()], derived),
                 "claims": named_claims,
@@ -551,7 +555,11 @@ def _describe_repeated_seeds(runs: pd.DataFrame) -> list[str]:
 
 @run_directory.expect_verdicts()
 def _write_run_directory(
-    checkpoints: Checkpoints, folder: Path, earlier: Path | None, sources: Sources
+    checkpoints: Checkpoints,
+    recording: pd.DataFrame | None,
+    folder: Path,
+    earlier: Path | None,
+    sources: Sources,
 ) -> tuple[Path, RunTables]:
     """Writes the run directory in place of the `earlier` one, and returns its path and tables.
     The earlier one is first renamed, so that a crash leaves at least one of them intact."""
@@ -572,6 +580,8 @@ def _write_run_directory(
                 shutil.copytree(earlier, directory.partial, True, outdated, dirs_exist_ok=True)
             write_copies(sources, directory.partial)
             checkpoints.save(directory.partial)
+            if recording is not None:
+                directory.write_table("recording", recording)
             directory.write_json("health.json", health_report)
             directory.write_json(MANIFEST, manifest)
             written.append(run_directory.load_finished(directory.partial))  # fails if unreadable

@@ -1,28 +1,31 @@
-"""Writes the lines about a script's *saves*, which are its calls of `Gossip.save()`.
-
-Each save adds runs to the result, and may give them a label. Saves with the same settings and label
-are pooled in one row of the results table, so the user is warned if their measurements differ.
-"""
+"""Writes the lines on a script's saves: their common label, the recorded changes, and a warning if
+saves share a row although they differ."""
 
 from collections.abc import Iterator
 
 from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.load import recording
 from testbed.evaluation.effects.differing_saves import find_differing_saves
 from testbed.evaluation.effects.groups import LABEL_ADVICE
 from testbed.evaluation.rows import figures, row_settings
 from testbed.records.tables import RunTables
 
+_MOST_CHANGES = 3
+"""More changes would not fit into two lines."""
+
 
 def describe_saves(tables: RunTables) -> Iterator[str]:
-    """Yields a line with the label that all saves of a script share, and a warning if saves in one
-    row differ significantly. Yields nothing for an experiment."""
-    # For each save, `runs_before` has the number of the last run that was stored before it.
+    """Yields a line with the label that all saves of a script share, one with the faults and link
+    changes, and a warning if saves in one row differ significantly. Yields nothing for an
+    experiment."""
     if not (runs_before := tables.manifest.get("script", {}).get("runs_before")):
         return
     cells = cell_conditions.read_conditions(tables)
     label, *other_labels = {cell.label for cell in cells.values()}
     if label is not None and not other_labels:  # then the table has no column for it
         yield f"label:   {label}"
+    if changes := recording.describe_changes(recording.list_gossips(tables), _MOST_CHANGES):
+        yield f"changes: {changes}"
     if difference := find_differing_saves(tables, runs_before):
         _, cell_index, metric, saves = difference
         # Name the row by the settings in which it differs from the other rows.

@@ -1,11 +1,13 @@
 """The general plot with the time on the x axis: the core's mean load in each interval, with its
-confidence band. Faults and changes of loss are shaded."""
+confidence band. Faults and changes of loss are shaded.
+
+For saved live gossip, `recorded_load` draws the whole time instead. Repeated runs get both.
+"""
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -14,9 +16,11 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 
 from testbed.analysis.queries import played_faults
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import over_time
 from testbed.errors import UsageError
 from testbed.records.tables import RunTables
+from testbed.reports.plots import plotted_values
 from testbed.reports.plots.general import drawing, labels, layout, scales
 from testbed.reports.plots.general.cells import (
     SUBNET,
@@ -28,31 +32,18 @@ from testbed.reports.plots.general.cells import (
 )
 from testbed.reports.plots.general.plot_data import Panel
 from testbed.reports.plots.general.points import Point
+from testbed.reports.plots.recorded_load import LOADS, RecordedLoad
 from testbed.reports.plots.style import mean_intervals, text_fitting, theme
 from testbed.reports.plots.view import View
 from testbed.spelling import spell_option
 
 TIME = "time_s"
+_RECORDING = ("recording",)
+"""The `Panel.x` of a panel with the whole time of live gossip."""
 _MARKERS = 8
 """The markers per line. They only tell the lines apart in greyscale."""
 _SHADES = ("#dcdcdc", "#f7e8a8", "#d9ccf0", "#c6e8d5")
 """The colours of the kinds of fault, which are paler than any line."""
-
-
-class _Load(NamedTuple):
-    column: str
-    unit: str
-    is_per_round: bool = False
-    factor: float = 1.0
-
-
-_LOADS = {
-    "core_packets_per_round": _Load("core_packets", "packets per round", is_per_round=True),
-    "core_packets_per_second": _Load("core_packets", "packets per second"),
-    "core_bytes_per_round": _Load("core_bytes", "bytes per round", is_per_round=True),
-    "core_bytes_per_second": _Load("core_bytes", "bytes per second"),
-    "core_mbit_per_second": _Load("core_bytes", "Mbit/s", factor=8e-6),
-}
 
 
 def is_requested(tables: Sequence[RunTables], view: View) -> bool:
@@ -68,12 +59,14 @@ def draw(tables: Sequence[RunTables], view: View) -> Figure:
     """Draws the loads `view.y` over time. Raises `UsageError` if no valid run has a series, or if
     the view does not fit."""
     option = spell_option("x", view.x)
-    over_time.require_series(tables, option)
+    recorded = RecordedLoad.collect(tables, view)
+    if not recorded:
+        over_time.require_series(tables, option)
     for name in view.y:
-        if name not in _LOADS:
+        if name not in LOADS:
             raise UsageError(
                 f"{spell_option('y', name)}: {option} applies only to the core's load; choose one "
-                f"of {', '.join(_LOADS)}"
+                f"of {', '.join(LOADS)}"
             )
     for role, name in ("hue", view.hue), ("col", view.col):
         if name in ("router", "level", SUBNET) and not _is_setting(tables, name):
@@ -88,6 +81,8 @@ def draw(tables: Sequence[RunTables], view: View) -> Figure:
                 # The layout needs a numeric setting for the x axis. Its value is never shown.
                 whole_cells.append(replace(cell, settings={**cell.settings, TIME: 1}, claims={}))
                 series.append(found)
+    if recorded and not _needs_panels_of_runs(series, view):
+        return _draw_recording(recorded, view)
     if not series:
         raise UsageError(
             f"{option}: every run with a series is void or shorter than a round; run the "
@@ -95,24 +90,46 @@ def draw(tables: Sequence[RunTables], view: View) -> Figure:
         )
     cells = make_comparable(whole_cells)
     lengths_s = {length for each in series for length in each.rounds_s.values()}
-    has_rounds = len(lengths_s) == 1 and not any(cell.conditions.is_program for cell in cells)
-    y = view.y or ["core_packets_per_round" if has_rounds else "core_packets_per_second"]
+    y = view.y or _choose_load(lengths_s, [cell.conditions for cell in cells])
     roles = layout.choose_layout(cells, replace(view, x=TIME, random=()), y)
     if roles.kind != "lines":
+        if recorded:
+            return _draw_recording(recorded, view)
         raise UsageError(
             f"{option}: {len(cells)} configurations are too many for one plot; select some with "
             f"{spell_option('where')}"
         )
     plot = TimePlot(cells, roles, None, by_cell=dict(zip(cells, series, strict=True)))
+    if recorded and view.panels != len(plot.grid):  # a caller's axes may suffice only for the runs
+        plot = TimePlotWithRecording(cells, roles, None, by_cell=plot.by_cell, lines=recorded)
     omitted = len(cells_of(tables)) - len(cells)
     note = f"Not drawn: {omitted} of {omitted + len(cells)} configurations without a series."
     with theme.style_context():
         return plot.make_figure("core load over time", "", note if omitted else "")
 
 
+def _choose_load(rounds_s: Collection[float], cells: Sequence[Conditions]) -> list[str]:
+    """Returns the load per round if all lines have rounds of one length, or else per second."""
+    has_rounds = len(rounds_s) == 1 and not any(cell.is_program for cell in cells)
+    return ["core_packets_per_round" if has_rounds else "core_packets_per_second"]
+
+
+def _needs_panels_of_runs(series: Sequence[over_time.Series], view: View) -> bool:
+    """Returns whether the runs of live gossip have a mean to show, or the user has grouped them."""
+    is_grouped = view.hue or view.col or view.panels > max(1, len(view.y))
+    return any(is_grouped or len(each.rounds_s) > 1 for each in series)
+
+
+def _draw_recording(recorded: RecordedLoad, view: View) -> Figure:
+    gossips = recorded.gossips
+    default = _choose_load({each.round_s for each in gossips}, [each.cells[0] for each in gossips])
+    with theme.style_context():
+        return recorded.make_figure(view.y or default)
+
+
 @dataclass
 class TimePlot(drawing.Plot):
-    """`layout.y` has keys of `_LOADS`. Each cell is one line."""
+    """`layout.y` has keys of `LOADS`. Each cell is one line."""
 
     by_cell: Mapping[PlotCell, over_time.Series] = field(default_factory=dict)
 
@@ -128,7 +145,7 @@ class TimePlot(drawing.Plot):
     def curves(self) -> Mapping[tuple[str, PlotCell], pd.DataFrame]:
         curves = {}
         for name in self.layout.y:
-            load = _LOADS[name]
+            load = LOADS[name]
             for cell, series in self.by_cell.items():
                 curve = series.average(
                     load.column, per_round=load.is_per_round, level=mean_intervals.LEVEL
@@ -157,7 +174,7 @@ class TimePlot(drawing.Plot):
         y_scale = scales.Scale(0, top)
         if self.layout.view.yscale == "log":
             y_scale = self._make_log_scale("y", "core load", y_scale, [*curves["mean"]])
-        self._set_axis(axes, "y", y_scale, "core load", _LOADS[panel.metric].unit, panel_size)
+        self._set_axis(axes, "y", y_scale, "core load", LOADS[panel.metric].unit, panel_size)
         x_scale = scales.Scale(0, (curves[TIME] + curves["duration_s"]).max())
         if self.layout.view.xscale == "log":
             x_scale = x_scale.as_log([*(curves[TIME] + curves["duration_s"] / 2)])
@@ -226,6 +243,48 @@ class TimePlot(drawing.Plot):
         panels = group_cells(self.cells, self.layout.col).values()
         if self.shades and any(map(_has_unequal_faults, panels)):
             yield "The bars at the top show which line has the fault."
+
+
+@dataclass(kw_only=True)
+class TimePlotWithRecording(TimePlot):
+    """Adds a row with the whole time of the live gossip for each load, below the runs' panels."""
+
+    lines: RecordedLoad
+    _label_inches: float = 0
+
+    @cached_property
+    def grid(self) -> Mapping[tuple[int, int], Panel]:
+        grid = dict(TimePlot.grid.func(self))
+        for row, metric in enumerate(self.layout.y, 1 + max(row for row, _ in grid)):
+            grid[row, 0] = Panel(metric, _RECORDING, [*self.cells])
+        return grid
+
+    def make_figure(self, title: str, claim: str, note: str) -> Figure:
+        figure = super().make_figure(title, claim, note)
+        figure.set_figheight(figure.get_figheight() + self._label_inches)
+        plotted_values.further_tables[figure] = {"_recording": self.lines.make_table(self.layout.y)}
+        return figure
+
+    def _draw_panel(self, axes: Axes, panel: Panel, panel_size: Sequence[float]) -> None:
+        if panel.x != _RECORDING:
+            super()._draw_panel(axes, panel, panel_size)
+            axes.set_xlabel(axes.get_xlabel().replace("time (", "time since the run started (", 1))
+            return
+        width, height = panel_size
+        if not self.layout.view.panels and (place := axes.get_subplotspec()):
+            columns = place.get_gridspec().ncols
+            axes.set_subplotspec(place.get_gridspec()[place.rowspan.start, :])
+            width *= columns
+        self._label_inches += self.lines.draw_panel(axes, panel.metric, (width, height))
+        if entries := self.lines.make_legend():
+            text_fitting.add_legend_above_axes(axes, entries)
+            self._label_inches += axes.get_legend().get_window_extent().height / axes.figure.dpi
+
+    def _check_user_axes(self) -> None:
+        TimePlot(self.cells, self.layout, None)._check_user_axes()
+
+    def _make_footnote(self, note: str) -> str:
+        return f"Top: {super()._make_footnote(note)} Bottom: {self.lines.make_caption()}"
 
 
 def _has_unequal_faults(cells: Sequence[PlotCell]) -> bool:

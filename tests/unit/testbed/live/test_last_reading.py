@@ -21,6 +21,7 @@ def test_a_reading_that_began_before_the_last_arrival_ends_no_run(monkeypatch, t
     monkeypatch.setattr(monitoring.Monitor, "_poll_session", lambda self: None)
     monkeypatch.setattr(monitoring.Monitor, "_make_load", lambda self, load: load)
     monkeypatch.setattr(monitoring, "FaultInjector", MagicMock())
+    monkeypatch.setattr(monitoring, "Recorder", MagicMock())
     session = MagicMock(trace=tmp_path, read_counters=read_slowly, read_by_run=lambda: None)
     session.graph.nodes, session.now_ns, session.skipping = 2, lambda: clock.now_ns, None
     order = SimpleNamespace(round_s=1.0, protocol="push", run=1)

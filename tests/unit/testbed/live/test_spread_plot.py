@@ -1,4 +1,4 @@
-"""The colours in the plot of live gossip."""
+"""The colours and labels in the plot of live gossip."""
 
 from __future__ import annotations
 
@@ -24,3 +24,27 @@ def test_each_of_several_protocols_has_its_usual_colour() -> None:
 
 def test_the_rumors_of_one_protocol_differ_in_colour() -> None:
     assert len({colour for colour, _ in draw_lines("push", "push", "push")}) == 3
+
+
+def test_options_that_differ_between_protocols_are_named() -> None:
+    series = [
+        SpreadSeries(name, {"fan_out": fan_out, "c": 1}, "h1", [], [], 2, [(0, 1)], None, None)
+        for name, fan_out in (("push", 2), ("pull", 1))
+    ]
+    legend = spread_plot.draw(series).axes[0].get_legend()
+    assert [text.get_text() for text in legend.get_texts()] == [
+        "1. push (fan_out = 2) from h1",
+        "2. pull (fan_out = 1) from h1",
+    ]
+
+
+def test_labels_of_changes_cover_neither_the_data_nor_each_other() -> None:
+    changes = [(at, f"loss {at}% on level 1") for at in (1, 2, 3, 19, 20)]
+    series = SpreadSeries("push", {}, "h1", [], changes, 20, [(0, 1), (20, 4)], None, None)
+    figure = spread_plot.draw([series])
+    figure.draw_without_rendering()
+    (axes,) = figure.axes
+    boxes = [text.get_window_extent() for text in axes.texts if text.get_text()]
+    assert len(boxes) == len(changes)
+    boxes += [axes.bbox, axes.get_legend().get_window_extent()]
+    assert all(box.count_overlaps(boxes) == 1 for box in boxes)

@@ -1,0 +1,62 @@
+"""Merges the recordings of a save into the table `recording`, and into the list of gossips in the
+manifest. A gossip keeps its number, and a later save replaces its rows."""
+
+from collections.abc import Sequence
+from typing import Any
+
+lazy import numpy as np
+lazy import pandas as pd
+
+lazy from testbed.live.saving.measurement import Measurement
+lazy from testbed.live.saving.recorder import Recording
+lazy from testbed.records.tables import RunTables
+
+
+def merge_recordings(
+    stored: RunTables | None, measurements: Sequence[Measurement]
+) -> tuple[list[dict[str, Any]], pd.DataFrame | None]:
+    """Returns the manifest's entries of all gossips, and the table; None if it has no rows."""
+    earlier = stored.manifest["script"]["gossips"] if stored else ()
+    entries = {entry["id"]: {**entry} for entry in earlier}
+    recordings = {each.gossip_id: each.recording for each in measurements if each.recording}
+    frames = []
+    for gossip_id, recording in recordings.items():
+        entry = entries.setdefault(gossip_id, {"id": gossip_id, "gossip": len(entries) + 1})
+        entry["changes"], entry["late"] = _list_changes(recording), bool(recording.lateness)
+        frames.append(_make_rows(entry["gossip"], recording))
+    if stored:
+        replaced = [entries[gossip_id]["gossip"] for gossip_id in recordings]
+        frames.append(stored.recording[~stored.recording["gossip"].isin(replaced)])
+    frames = [frame for frame in frames if len(frame)]
+    table = pd.concat(frames).sort_values("gossip", kind="stable") if frames else None
+    return [*entries.values()], table
+
+
+def _list_changes(recording: Recording) -> list[dict[str, Any]]:
+    """Returns the manifest's entries of the changes. A link that was already down has time 0."""
+    start_ns, entries = recording.readings[0].time_ns, []
+    for change in sorted(recording.changes, key=lambda change: change.time_ns):
+        time_ns = max(0, change.time_ns - start_ns)
+        entries.append({"time_ns": time_ns, "kind": change.kind, "text": change.description})
+    return entries
+
+
+def _make_rows(gossip: int, recording: Recording) -> pd.DataFrame:
+    times_ns = np.array([reading.time_ns for reading in recording.readings])
+    totals = np.stack([reading.totals for reading in recording.readings])
+    amounts = np.diff(totals, axis=0).reshape(-1, 4)
+    core = amounts[:, 2:] if recording.has_core else np.full((len(amounts), 2), np.nan)
+    intervals, routers = len(times_ns) - 1, len(recording.levels)
+    return pd.DataFrame(
+        {
+            "gossip": gossip,
+            "time_ns": np.repeat(times_ns[:-1] - times_ns[0], routers),
+            "duration_ns": np.repeat(np.diff(times_ns), routers),
+            "router": [*recording.levels] * intervals,
+            "level": pd.array([*recording.levels.values()] * intervals, "Int64"),
+            "packets": amounts[:, 0],
+            "bytes": amounts[:, 1],
+            "core_packets": core[:, 0],
+            "core_bytes": core[:, 1],
+        }
+    )

@@ -1,0 +1,117 @@
+"""`Result.recording`: the routers' load from the start of a gossip until its save."""
+
+import os
+import time
+from contextlib import ExitStack
+from pathlib import Path
+
+import numpy as np
+import pytest
+from matplotlib.figure import Figure
+
+import testbed
+from testbed.emulator.network.nodes import netns_of
+from testbed.errors import UsageError
+from testbed.live.gossip import get_gossip_state
+from tests.network.capture import Ring
+
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.network,
+    pytest.mark.late,  # with such short rounds they may be; no test here needs a verdict
+    pytest.mark.filterwarnings("ignore::testbed.errors.Notice"),
+]
+
+_FORWARDING_NS = 5_000_000
+"""The time allowed between the capture of a packet and its count."""
+
+
+def test_a_capture_at_the_core_agrees_with_the_recording(start_network, tmp_path: Path) -> None:
+    net = start_network("hierarchy", branches="2x2", hosts=8)
+    with ExitStack() as stack:
+        stack.callback(os.close, netns := netns_of(net["r0"]))
+        devices = [intf.name for intf in net["r0"].intfList() if intf.link]
+        rings = [stack.enter_context(Ring(netns, device, 1 << 12)) for device in devices]
+        offset_ns = time.time_ns() - time.monotonic_ns()
+        gossip = net.start_gossip("push", round_s=0.05)
+        gossip.multicast("h1").wait()
+        for loss in 0, 0.5, 0:
+            net.set_loss(loss, level=1)
+            gossip.wait(rounds=15)
+        gossip.stop()
+        captured = [each for ring in rings for each in ring.read_with_times()]
+        assert not any(ring.lost() for ring in rings)
+    result = gossip.save(results=tmp_path, plots=False)
+    core = result.recording.query("router == 'r0'")
+    assert core["core_packets"].sum() == core["packets"].sum() == len(captured) > 200
+    assert result.recording["core_bytes"].sum() == sum(each.bytes for _, each in captured)
+    monitor = get_gossip_state(gossip).controller.monitor
+    times_ns = np.sort([time_ns - offset_ns for time_ns, _ in captured])
+    ends_s = core["time_s"] + core["duration_s"]
+    for end_s, total in zip(ends_s, core["packets"].cumsum(), strict=True):
+        sample = monitor.find_sample(end_s + 1e-6)
+        reading_ns = sample.began_ns - _FORWARDING_NS, 2 * sample.time_ns - sample.began_ns
+        least, most = np.searchsorted(times_ns, reading_ns)
+        assert least <= total <= most
+    changes = ["loss 50% on level 1", "loss 0% on level 1"]
+    assert [text for text in core["changes"] if text] == changes
+    figure = result.plot(x="time", size="column")
+    (axes,) = figure.axes
+    assert axes.lines[0].get_xdata()[-1] == pytest.approx(ends_s.max())
+    assert all(text in figure.caption and text in " ".join(result.notes) for text in changes)
+    assert "no loss" not in figure.caption
+
+
+def test_in_virtual_time_each_round_has_the_calculated_load(start_network, tmp_path: Path) -> None:
+    net = start_network("hierarchy", branches="2x2", hosts=4, clock="skip")
+    gossip = net.start_gossip("push", fan_out=3, replacement=False, seed=1)
+    gossip.multicast("h1").wait()
+    gossip.wait(rounds=5)
+    net.set_loss(1, level=1)
+    gossip.wait(rounds=5)
+    result = gossip.save(results=tmp_path, plots=False)
+    rows = result.recording
+    (changed,) = rows.query("changes == 'loss 100% on level 1'")["round"].unique()
+    by_level = rows.groupby(["round", "level"])["packets"].sum()
+    # Each host sends to one host of its own region, and to two of the other region.
+    assert [*by_level[changed - 1]] == [8, 4 + 2 * 8, 2 * 12]
+    assert [*by_level[changed + 1]] == [0, 4 + 8, 12 + 4]
+    assert "virtual time" in result.plot(x="time", size="column").caption
+
+
+def test_later_saves_extend_the_recording(start_network, tmp_path: Path) -> None:
+    net = start_network("two_subnets", nodes=4, clock="skip")
+    push = net.start_gossip("push", round_s=0.2)
+    push.multicast().wait()
+    early = push.save(results=tmp_path, plots=False).recording
+    push.kill("h4")
+    push.wait(rounds=1)
+    pull = net.start_gossip("pull", round_s=0.2)
+    pull.multicast().wait()
+    pull.save(results=tmp_path, plots=False)
+    result = push.save(results=tmp_path, plots=False)
+    rows = result.recording
+    assert rows.groupby("gossip")["protocol"].first().to_dict() == {1: "push", 2: "pull"}
+    assert not rows.duplicated(["gossip", "time_s", "router"]).any()
+    assert rows.query("gossip == 1")["packets"].sum() > early["packets"].sum()
+    assert {*rows["changes"]} == {"", "kill h4"}
+    names = " ".join(text.get_text() for text in result.plot(x="time").legends[0].get_texts())
+    assert "1. push (fan_out = 2" in names and "2. pull (fan_out = 1" in names
+    axes = result.plot(x="time", where={"protocol": "pull"}).axes[0]
+    assert len(axes.lines) == 1
+
+
+def test_repeated_runs_keep_their_panel(start_network, tmp_path: Path) -> None:
+    gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("push", round_s=0.1)
+    gossip.measure_load(rounds=6, repeats=2)
+    result = gossip.save(results=tmp_path, plots=False)
+    runs, whole = result.plot(x="time").axes
+    assert runs.collections and "gossip started" in whole.get_xlabel()
+    result.plot(x="time", ax=(own := Figure().subplots()))
+    assert own.collections
+    # Earlier versions stored neither the table nor the gossips.
+    (result.run_dir / "recording.parquet").unlink()
+    older = testbed.load(result.run_dir)
+    assert len(older.plot(x="time").axes) == 1
+    with pytest.raises(UsageError, match="use timeline"):
+        _ = older.recording
