@@ -15,7 +15,7 @@ import threading
 import time
 from bisect import bisect
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -45,6 +45,7 @@ from testbed.live.saving.measurement import Load
 from testbed.live.saving.recorded_faults import convert_to_faults
 from testbed.live.saving.recorder import Recorder, Recording
 from testbed.live.session import LiveSession
+from testbed.live.virtual_time import GossipChecks
 from testbed.records import collector, loads
 from testbed.records.fidelity import health
 from testbed.records.fidelity.agent_datagrams import DatagramTally
@@ -183,14 +184,9 @@ class Monitor:
     runs."""
 
     def __init__(
-        self,
-        session: LiveSession,
-        listener: ChangeListener,
-        order: Order,
-        explain_change: Callable[[Change], str] = lambda _: "",
+        self, session: LiveSession, listener: ChangeListener, order: Order, checks: GossipChecks
     ) -> None:
-        """`explain_change` returns why virtual time cannot continue after a change, or ""."""
-        self._explain_change = explain_change
+        self._checks = checks
         self._pause_factor = 0 if session.skipping else _PAUSE_FACTOR
         self.session, self._listener = session, listener
         self.round_s = round_s = order.round_s
@@ -267,6 +263,9 @@ class Monitor:
             try:
                 session.skip_to(Skip(until_ns, missing=missing))
                 self._poll()
+                if self._checks.has_limits and not self.failure:
+                    self.read_traces()
+                    self.failure = self._checks.explain_overload(session.now_ns())
             except TestbedError as error:  # `check` raises it
                 self.failure = str(error)
 
@@ -391,7 +390,7 @@ class Monitor:
             elif changes:
                 for each in changes:
                     self.changes.append(replace(each, time_ns=now_ns + 1))
-                    self.failure = self.failure or self._explain_change(each)
+                    self.failure = self.failure or self._checks.explain_change(each)
                 self._pass_instant(1)
 
     def make_recording(self) -> Recording:
@@ -549,6 +548,7 @@ class Monitor:
                         if self.detects_failures:
                             run.detector_reports += self._extract_detector_reports(piece)
                 self.datagrams.add(records, hosts)
+                self._checks.add_records((records, hosts, 0))
                 is_timed = np.isin(records["event"], _TIMED_EVENTS)
                 self._unsampled_late_ns.append(records["value"][is_timed])
             for path, size in self._offsets.items():

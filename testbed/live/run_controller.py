@@ -8,7 +8,6 @@ import time
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -59,8 +58,8 @@ class RunController:
             network.net, self.layout.graph, self.links.read_by_direction, session.now_ns
         )
         stack.callback(listener.close)
-        explain_change = partial(virtual_time.explain_change, order=order, links=self.links)
-        self.monitor = Monitor(session, listener, order, explain_change)
+        checks = virtual_time.GossipChecks(order, self.links, session.graph)
+        self.monitor = Monitor(session, listener, order, checks)
         stack.callback(self.monitor.close)
         self.balance = PacketBalance(self.links, self.monitor, order)
         stack.callback(self._prepare_shutdown)

@@ -1,12 +1,17 @@
 """Rejects what a script cannot do in virtual time (`testbed.Network(..., clock="skip")`).
 
 The kernel only drops packets. The agents' process applies the delays of the network's graph, so
-other traffic meets no delay, and the delays cannot change. The features that experiments reject in
-this mode are listed in `testbed.experiment.plan.virtual_time`.
+other traffic meets no delay, and the delays cannot change. Rates and queue limits are not applied,
+so the gossip must stay well below them. The features that experiments reject in this mode
+are listed in `testbed.experiment.plan.virtual_time`.
 """
 
 lazy from dataclasses import replace
 
+lazy import pandas as pd
+
+lazy from agents.trace import Event
+lazy from testbed.analysis.queries.load import link_utilization
 lazy from testbed.errors import UsageError
 lazy from testbed.experiment.plan import virtual_time
 lazy from testbed.experiment.plan.orders import Order
@@ -14,6 +19,8 @@ lazy from testbed.live import manual_changes
 lazy from testbed.live.changes import Change
 lazy from testbed.live.impairments import LinkImpairments
 lazy from testbed.live.saving.description import apply_impairments
+lazy from testbed.records import collector
+lazy from testbed.verdicts import assumptions
 lazy from topologies.graph import Graph, Impairment
 lazy from topologies.links import impairment_effects
 
@@ -50,16 +57,51 @@ def check_new_impairment(name: str, before: Impairment, after: Impairment) -> No
         )
 
 
-def explain_change(change: Change, order: Order, links: LinkImpairments) -> str:
-    """Returns why a gossip cannot continue after a change of the network; empty if it can."""
-    if change.is_queue_change:
-        return explain(_USER_QUEUE)
-    return explain(_find_protocol_need(order, links)) if change.impairments else ""
+class GossipChecks:
+    """Tells the monitor why a gossip cannot continue in virtual time."""
+
+    def __init__(self, order: Order, links: LinkImpairments, graph: Graph) -> None:
+        """`graph` has the node numbers that the agents use."""
+        self._order, self._links, self._graph = order, links, graph
+        self.has_limits = links.clock == "skip" and virtual_time.has_link_limits(graph)
+        """Whether the links have rate or queue limits that the clock ignores."""
+        self._recent: list[collector.Piece] = []
+        """The records of the rounds whose traffic may still grow."""
+
+    def explain_change(self, change: Change) -> str:
+        """Returns why a change of the network needs real time; empty if it does not."""
+        if change.is_queue_change:
+            return explain(_USER_QUEUE)
+        return explain(_find_protocol_need(self._order, self._links)) if change.impairments else ""
+
+    def add_records(self, piece: collector.Piece) -> None:
+        if self.has_limits:
+            self._recent.append(piece)
+
+    def explain_overload(self, now_ns: int) -> str:
+        """Returns an error if the recent sends came near a link's limits, by the test that an
+        experiment applies afterwards; otherwise ""."""
+        records, hosts, _ = collector.join_pieces(self._recent)
+        round_s = self._order.round_s
+        half_ns = 1e9 * round_s / 2
+        is_recent = records["time_ns"] // half_ns >= now_ns // half_ns - 1
+        self._recent = [(records[is_recent], hosts[is_recent], 0)]
+        is_send = records["event"] == Event.send
+        if not is_send.any():
+            return ""
+        sent = records[is_send]
+        sent["run"] = 1  # all runs share the links
+        events = collector.make_events(sent, hosts[is_send], pd.Series({1: 0}))
+        sends = link_utilization.tabulate_sends(events, round_s)
+        use = link_utilization.compute_use(sends, round_s, self._graph)
+        lack = assumptions.describe_lack_of_capacity(use)
+        return lack and f'clock="skip" ignores rate and queue limits, but {lack}; use clock="real"'
 
 
 def explain_other_traffic(graph: Graph) -> str:
     """Returns why hosts must not run commands or open sockets; empty if they may."""
-    if not impairment_effects.any_has_effect(graph.impairments(), "delays", "throttles"):
+    has_delays = impairment_effects.any_has_effect(graph.impairments(), "delays")
+    if not (has_delays or virtual_time.has_link_limits(graph)):
         return ""
     return (
         'with clock="skip", delays and rates apply only to the gossip, so commands and sockets '

@@ -17,6 +17,7 @@ from testbed.experiment.settings import MOST_PAYLOAD
 from topologies.graph import PERFECT, Impairment
 from topologies.links import impairment_effects
 from topologies.parameters.setting_names import impairs_level
+lazy from testbed.analysis.queries.load.link_utilization import LinkUse
 
 
 @dataclass(frozen=True)
@@ -246,15 +247,20 @@ def _list_overloading_fields(cell: Conditions) -> tuple[str, ...]:
 def _has_spare_capacity(cell: Conditions) -> bool:
     if (use := cell.link_use) is None:
         return not cell.has_queues
-    return use.busy_ratio <= _MAX_BUSY and not use.may_overflow
+    return not describe_lack_of_capacity(use)
 
 
 def _describe_link_use(cell: Conditions) -> str:
     if (use := cell.link_use) is None:
         return "links have rate or queue limits, and their utilization is unknown"
+    return describe_lack_of_capacity(use)
+
+
+def describe_lack_of_capacity(use: LinkUse) -> str:
+    """Returns why this use of the links violates `SPARE_CAPACITY`; empty if it does not."""
     if use.busy_ratio > _MAX_BUSY:
         return f"the busiest round needs up to {use.busy_ratio:.0%} of a link's rate"
-    return "the packets of a round may not fit into a queue"
+    return "the packets of a round may not fit into a queue" if use.may_overflow else ""
 
 
 def _describe_latency(cell: Conditions) -> str:

@@ -55,7 +55,7 @@ def find_real_time_need(cell: Cell, *, without_limits: bool = False) -> str:
         return "agents = process"
     if not without_limits and list_link_limits(cell):
         return f"a link with {list_link_limits(cell)[0]}"
-    if need := find_link_need(graph, without_limits=True):
+    if need := find_link_need(graph):
         return need
     for fault in cell.faults:
         is_by_chance = 0 < (fault.loss_ratio or 0) < 1
@@ -66,11 +66,17 @@ def find_real_time_need(cell: Cell, *, without_limits: bool = False) -> str:
     return ""
 
 
-def find_link_need(graph: Graph, *, without_limits: bool = False) -> str:
-    """Returns the feature of a network's links that needs real time; "" if none does."""
+def has_link_limits(graph: Graph) -> bool:
+    """Returns whether a link has a rate or a queue limit."""
+    return any(getattr(link, name) for link in graph.impairments() for name in _LIMITS)
+
+
+def find_link_need(graph: Graph) -> str:
+    """Returns the feature of a network's links that needs real time; "" if none does. Rates and
+    queue limits are not considered."""
     links = set(graph.impairments())
     for name in impairment_effects.FIELDS:
-        if name in ticket_draws.SUPPORTED or (without_limits and name in _LIMITS):
+        if name in ticket_draws.SUPPORTED or name in _LIMITS:
             continue
         if any(getattr(link, name) != getattr(PERFECT, name) for link in links):
             return f"a link with {name}"

@@ -63,6 +63,7 @@ from testbed.runner.run_tables import RunTableBuffer
 from testbed.runner.stored.repetition import write_copies
 from testbed.verdicts.selection import LEAST_RUNS
 from topologies.graph import Graph
+lazy from testbed.runner.emulation import ignored_limits
 
 _DERIVED_FILES = ("plots", "report.html", "verdicts.json", table_csv.FILE, run_directory.HEADLINE)
 """The files of a run directory that become outdated when runs are added."""
@@ -314,6 +315,8 @@ class _MergedRuns:
         repeated = stored_health.get("repeated_runs", 0) + sum(each.discarded for each in self._new)
         if repeated:
             checkpoints.add({}, notes=[{"repeated_runs": repeated}])
+        if limits := stored_health.get("limits_left_out"):
+            checkpoints.add({}, notes=[{"limits_left_out": limits}])
         program_warnings = [*stored_health.get("program_warnings", ())]
         for each in self._new:
             program_warnings += each.program_warnings
@@ -450,6 +453,17 @@ class _NewRuns(RunTableBuffer):
             amounts[bridges, 4:] = -1  # these columns depend on where a packet came from
             self.add_load([run], amounts, until_ns - from_ns, last - 1)
 
+    def _check_ignored_limits(self, events: pd.DataFrame) -> None:
+        """Voids the runs in virtual time that came near a rate or queue limit."""
+        by_cell: dict[int, list[Replicate]] = {}
+        for each in self.replicates:
+            if each.cell.run.clock == "skip":
+                by_cell.setdefault(each.cell.index, []).append(each)
+        for replicates in by_cell.values():
+            own = events[events["run"].isin([each.order.run for each in replicates])]
+            if limits := ignored_limits.check_spare_capacity(replicates[0].cell, replicates, own):
+                self.checkpoints.add({}, notes=[{"limits_left_out": limits}])
+
     def write(self, experiment: Experiment) -> pd.DataFrame:
         """Adds the new runs to the checkpoints, and returns their table."""
         for boot, periods in self._loss_periods.items():
@@ -461,6 +475,7 @@ class _NewRuns(RunTableBuffer):
             }
             self.network_entries.append(entry)
         events = pd.concat(self._events, ignore_index=True)
+        self._check_ignored_limits(events)
         runs = void_checks.make_run_table(
             self.replicates,
             events,

@@ -123,9 +123,8 @@ def test_ctrl_c_during_a_wait_loses_no_run_and_leaves_no_process(start_network, 
 
 
 def test_features_that_need_real_time_are_rejected(start_network) -> None:
-    for arguments in {"level1": {"duplicate_ratio": 0.1}}, {"level1": {"rate_mbit": 1}}:
-        with pytest.raises(UsageError, match="needs real time"):
-            testbed.Network("two_subnets", clock="skip", **arguments)
+    with pytest.raises(UsageError, match="duplicate_ratio needs real time"):
+        testbed.Network("two_subnets", clock="skip", level1={"duplicate_ratio": 0.1})
     with pytest.raises(UsageError, match="a Topo"):
         testbed.Network(TreeTopo(), clock="skip")
     with pytest.raises(UsageError, match="clock='fast'"):
@@ -145,6 +144,20 @@ def test_features_that_need_real_time_are_rejected(start_network) -> None:
             use()
     net["h1"].intf().config(loss=10)
     assert [*net.link_losses()["configured_ratio"]] == [0.1]
+
+
+def test_a_gossip_must_stay_well_below_the_rate_limits(start_network, tmp_path) -> None:
+    """Four frames of over 100 bytes in each direction need over 3.2 ms of a round at 1 Mbit/s."""
+    net = start_network("two_subnets", nodes=4, level1={"rate_mbit": 1}, clock="skip")
+    settings = {"fan_out": 3, "replacement": False, "seed": 1}
+    gossip = net.start_gossip("push", round_s=0.2, **settings)
+    assert gossip.measure_load(rounds=5) == pytest.approx(8)
+    tables = run_directory.load(gossip.save(results=tmp_path, plots=False).run_dir)
+    assert not tables.runs["voided"].any()
+    assert 0.016 < tables.health["limits_left_out"][0]["busy_ratio"] < 0.1
+    gossip = net.start_gossip("push", round_s=0.01, payload_bytes=500, **settings)
+    with pytest.raises(testbed.TestbedError, match="of a link's rate"):
+        gossip.measure_load(rounds=5)
 
 
 def test_a_queue_of_the_user_stops_virtual_time(start_network) -> None:

@@ -55,6 +55,8 @@ def measure_link_use(
     if sends.empty:
         return None
     may_share_links = tables.evidence == "emulated"
+    if "script" in tables.manifest:  # in virtual time, all gossips of a script start at time 0
+        may_share_links = tables.manifest["experiment"]["cells"][cell]["run"].get("clock") != "skip"
     start_ns = (
         look_up_runs(get_run_column(tables, "start_ns"), sends["run"]) if may_share_links else None
     )
