@@ -250,7 +250,8 @@ class _MergedRuns:
         their number. `kept` has the rows of the stored runs, with their origins."""
         owners: dict[tuple[int, int, int], str] = {}
         for (gossip, seed, _), row in kept.items():
-            owners.setdefault((self._new_cell_indices[row["cell"]], seed, row["source"]), gossip)
+            if not row["voided"]:  # otherwise a copy may take its place in the analysis
+                owners[self._new_cell_indices[row["cell"]], seed, row["source"]] = gossip
         candidates = [*zip(self._new, self._cells_of_new_runs, strict=True)]
         self._new, self._cells_of_new_runs = [], []
         for each, cell in candidates:
@@ -558,7 +559,8 @@ def _describe_void_runs(measurements: Sequence[Measurement], runs: pd.DataFrame)
 def _describe_repeated_seeds(runs: pd.DataFrame) -> list[str]:
     """Returns a warning if multicasts of one cell share a seed, because they are then not
     independent repeats."""
-    copies = runs[runs["kind"] == "dissemination"].duplicated(["cell", "seed"]).sum()
+    multicasts = runs[(runs["kind"] == "dissemination") & ~runs["voided"].astype(bool)]
+    copies = multicasts.duplicated(["cell", "seed"]).sum()
     if not copies:
         return []
     return [
