@@ -11,6 +11,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pandas as pd
 import pytest
 
 import testbed
@@ -129,3 +130,19 @@ def test_the_script_plots_a_core_load_that_falls_with_the_loss(tmp_path: Path) -
     assert_healthy(result.tables)
     loads = result.cells.query("protocol == 'push'")["core_packets_per_round_mean"]
     assert [*loads] == pytest.approx([32**2 / 31, 0.4 * 32**2 / 31], rel=0.15)
+
+
+@pytest.mark.thorough
+def test_the_script_gives_identical_tables_that_match_the_theory(tmp_path: Path) -> None:
+    """With push, 16 of a host's 31 peers are across the core. With topology_aware, two packets per
+    round leave each half of the network. The link into the core loses its fraction of both."""
+    for folder in tmp_path / "first", tmp_path / "second":
+        folder.mkdir()
+        run_script([sys.executable], folder, {})
+    first, second = tmp_path.glob("*/results/my_sweep/latest/table.csv")
+    assert first.read_text() == second.read_text()
+    table = pd.read_csv(first)
+    lossless = table["protocol"].map({"push": 32 * 2 * 16 / 31, "topology_aware": 2 * 2})
+    predicted = lossless * (1 - table["level1 loss_ratio"])
+    low, high = table["core_packets_per_round_low"], table["core_packets_per_round_high"]
+    assert [*predicted.between(low, high)] == [True] * 8
