@@ -62,6 +62,7 @@ def draw(series: Sequence[SpreadSeries]) -> Figure:
             end = max([axes.get_xlim()[1], *(1.02 * mark.x for mark in marks[label])])
             axes.set(xlabel=f"rounds since {since}", ylabel=label, xlim=(0, end))
             axes.set_ylim(0, max(1.0, axes.get_ylim()[1]))
+            axes.xaxis.set_major_locator(MaxNLocator(7, steps=[1, 2, 5, 10]))
             axes.yaxis.set_major_locator(MaxNLocator(6, integer=True))
             inches, count = live_labels.mark_changes(axes, marks[label], panel_width)
             label_inches, omitted = max(label_inches, inches), max(omitted, count)
