@@ -25,8 +25,9 @@ from testbed.emulator.network.links import channel_of
 from testbed.emulator.network.nodes import netns_of
 from testbed.errors import TestbedError
 from testbed.live.impairments import Direction
+from testbed.live.layout import Layout
 from testbed.live.saving.change_names import describe_impairment_change
-from topologies.graph import PERFECT, Graph, Impairment
+from topologies.graph import PERFECT, Impairment
 
 Impairments = Mapping[Direction, Impairment]
 
@@ -82,12 +83,12 @@ class ChangeListener:
     def __init__(
         self,
         net: Network,
-        graph: Graph,
+        layout: Layout,
         impairments: Callable[[], Impairments],
         now_ns: Callable[[], int],
     ) -> None:
         """`now_ns` reads the agents' clock."""
-        self._graph, self._now_ns = graph, now_ns
+        self._layout, self._now_ns = layout, now_ns
         self._read_impairments, self._impairments = impairments, impairments()
         self._down: set[Any] = set()
         """The interfaces that are down."""
@@ -147,7 +148,7 @@ class ChangeListener:
             if impairment != before.get(direction, PERFECT):
                 changed[direction] = impairment
         if changed:
-            text = describe_impairment_change(before, changed, self._graph)
+            text = describe_impairment_change(before, changed, self._layout)
             yield Change("weather", text, impairments=changed, time_ns=self._now_ns())
 
     def _read_link_changes(self, node: Any) -> Iterator[Change]:

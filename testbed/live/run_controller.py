@@ -55,7 +55,7 @@ class RunController:
         session = LiveSession(network.net, self.layout, order, trace_folder, self.links.clock)
         stack.enter_context(session)
         listener = ChangeListener(
-            network.net, self.layout.graph, self.links.read_by_direction, session.now_ns
+            network.net, self.layout, self.links.read_by_direction, session.now_ns
         )
         stack.callback(listener.close)
         checks = virtual_time.GossipChecks(order, self.links, session.graph)

@@ -3,13 +3,14 @@
 from collections.abc import Collection, Mapping
 
 lazy from testbed.live.impairments import Direction
+lazy from testbed.live.layout import Layout
 lazy from topologies.formats.wiring import abbreviate_distinct_names
-lazy from topologies.graph import PERFECT, Graph, Impairment
+lazy from topologies.graph import PERFECT, Impairment
 lazy from topologies.model.link_levels import group_links_by_level
 
 
 def describe_impairment_change(
-    before: Mapping[Direction, Impairment], changed: Mapping[Direction, Impairment], graph: Graph
+    before: Mapping[Direction, Impairment], changed: Mapping[Direction, Impairment], layout: Layout
 ) -> str:
     """Returns the new values of the `changed` directions, and where they apply."""
     by_values: dict[str, list[Direction]] = {}
@@ -18,7 +19,7 @@ def describe_impairment_change(
         by_values.setdefault(values, []).append(direction)
     if len(by_values) > 2:
         by_values = {"new impairments": [*changed]}
-    return " and ".join(f"{text} {_name_place(each, graph)}" for text, each in by_values.items())
+    return " and ".join(f"{text} {_name_place(each, layout)}" for text, each in by_values.items())
 
 
 def _describe_values(old: Impairment, new: Impairment) -> str:
@@ -32,15 +33,15 @@ def _describe_values(old: Impairment, new: Impairment) -> str:
     return ", ".join(phrases) or "new impairments"
 
 
-def _name_place(directions: Collection[Direction], graph: Graph) -> str:
-    selected = {*directions}
+def _name_place(directions: Collection[Direction], layout: Layout) -> str:
+    graph, selected = layout.graph, {*directions}
     links = {frozenset(direction) for direction in selected}
     if len(selected) == 2 * len(links):  # each link in both directions
         for level, names in group_links_by_level(graph).items():
             if links == {frozenset((k.upper, k.lower)) for k in map(graph.link_named, names)}:
                 return f"on level {level}"
         return f"on {abbreviate_distinct_names(sorted('-'.join(sorted(k)) for k in links))}"
-    hosts, receivers = [host.name for host in graph.hosts], {end for _, end in selected}
+    hosts, receivers = [host.name for host in layout.hosts], {end for _, end in selected}
     if receivers == {*hosts}:
         return "into all hosts"
     if receivers < {*hosts}:

@@ -1,5 +1,7 @@
 """The bounded recording of a live gossip, and the names of its changes."""
 
+from types import SimpleNamespace
+
 import numpy as np
 import pytest
 
@@ -42,11 +44,13 @@ def test_a_large_network_records_only_its_core() -> None:
         ("r0>r1 r1>r0 r0>r2 r2>r0", "on level 1"),
         ("r1>r0 r0>r1", "on r0-r1"),
         ("r0>r1 r0>r2", "on r0->r1, r0->r2"),
-        ("r3>h1", "into h1"),
-        ("r3>h1 r4>h2 r5>h3 r6>h4", "into all hosts"),
+        ("r3>a1", "into a1"),
+        ("r3>a1 r4>a2 r5>a3 r6>a4", "into all hosts"),
     ],
 )
 def test_a_change_names_its_level_or_link(directions: str, place: str) -> None:
     new = Impairment(loss_ratio=0.5, delay_ms=20)
     changed = {(each[:2], each[3:]): new for each in directions.split()}
-    assert describe_impairment_change({}, changed, GRAPH) == f"loss 50%, delay 20 ms {place}"
+    # In a Mininet `Topo`, the hosts' names differ from those in the graph.
+    layout = SimpleNamespace(graph=GRAPH, hosts=[SimpleNamespace(name=f"a{n}") for n in "1234"])
+    assert describe_impairment_change({}, changed, layout) == f"loss 50%, delay 20 ms {place}"
