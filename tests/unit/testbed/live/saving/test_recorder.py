@@ -18,7 +18,7 @@ GRAPH = catalog.build("hierarchy", branches="2x2", hosts=4)
 
 def make_load(graph: Graph, packets: int) -> Load:
     amounts = np.full((len(graph.places), 6), packets)
-    return Load([Count("r0", "r1", "r2", 1, packets, packets)], amounts)
+    return Load([Count("r0", "r1", "r2", 1, packets, packets)], lambda: amounts)
 
 
 @pytest.mark.parametrize(("rounds", "length"), [(250, 1), (252, 2), (4000, 16)])
