@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from types import SimpleNamespace
 
 from testbed.live.link_losses import DirectionLoss
@@ -18,7 +19,7 @@ def test_a_period_has_the_growth_of_each_links_own_counts(monkeypatch) -> None:
         [(0.1, 3, 20), (0.5, 50, 100), (0.1, 1, 9), (0.1, 9, 50)],
     ]
     links = SimpleNamespace(net=SimpleNamespace(graph=None))
-    periods = loss_periods.LossPeriods(links, {"h1", "h2"})
+    periods = loss_periods.LossPeriods(links, {"h1", "h2"}, time.monotonic_ns)
     for reading in readings:
         directions = [
             DirectionLoss(*pair, ratio, "nftables", (dropped, offered))

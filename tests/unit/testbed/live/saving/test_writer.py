@@ -42,6 +42,7 @@ def test_the_load_of_an_endless_echo_is_saved_as_void(tmp_path, monkeypatch) -> 
         title="the core load",
         order=replace(order, run=1, sources=[0]),
         gossip_seed=1,
+        gossip_id="first",
         code=path.read_bytes(),
         modules_hash="",
         settings=RunSettings(round_s=order.round_s, kind="saturated", sources="all"),
