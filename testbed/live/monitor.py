@@ -6,6 +6,10 @@ host. It limits the number of records that it keeps per run, so gossip can conti
 In real time, a background thread does this work. Virtual time passes only in the monitor's `wait`
 methods, which do the same work after each step. There, each start of runs, fault and change of the
 network takes one nanosecond, so that their times show the order in which the script made them.
+
+The agents write their events as records into trace files. A `Piece` is a chunk of a trace:
+(records, the host of each record, the number of torn or unreadable records). A session's `fleet` is
+the set of processes that run its agents or external programs.
 """
 
 import itertools

@@ -25,7 +25,7 @@ class Skip(NamedTuple):
     multicast."""
     continues: bool = False
     """Whether the skip continues the previous one, and so keeps its limit on the datagrams in
-    flight."""
+    flight. That limit ends a skip if the protocol causes a broadcast storm."""
     missing: Sequence[tuple[int, int]] = ()
     """Pairs of a run and a number of nodes. The skip also ends after the instant at which that many
     further nodes have received the multicast of one of these runs."""

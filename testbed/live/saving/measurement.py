@@ -43,6 +43,7 @@ class Measurement:
     order: Order
     """The command that started the run on the agents."""
     gossip_seed: int
+    """The seed of the `start_gossip` call, from which each run's seed is derived."""
     gossip_id: str
     """Identifies the `start_gossip` call. In virtual time, the runs of different calls can have the
     same seed and start time."""

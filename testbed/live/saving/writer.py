@@ -4,6 +4,10 @@ The directory itself is the only state, so the saves may come from several proce
 identified by its gossip, its seed and its start time. If it has continued since it was saved, its
 rows are replaced. In virtual time, a run with the seed, source and cell of another gossip's run is
 a copy, and is not stored.
+
+A measurement's `order` is the command that started the run on the agents. A "dissemination" run is
+the spread of one rumor, and a "saturated" run measures the load while all hosts gossip. In the
+stored data, a "boot" is one network.
 """
 
 import os

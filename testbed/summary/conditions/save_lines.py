@@ -1,5 +1,8 @@
-"""Writes the lines on a script's saves: their common label, the recorded changes, and a warning if
-saves share a row although they differ."""
+"""Writes the lines about a script's *saves*, which are its calls of `Gossip.save()`.
+
+Each save adds runs to the result, and may give them a label. Saves with the same settings and label
+are pooled in one row of the results table, so the user is warned if their measurements differ.
+"""
 
 from collections.abc import Iterator
 
