@@ -35,7 +35,7 @@ from testbed.experiment.faults import describe
 from testbed.runner.validation import plans
 from testbed.simulator.oracles import reference
 from testbed.verdicts import verdict
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 POOL = 4000
 SEED = 21
@@ -102,7 +102,7 @@ def _power(
     counts: Counter[str] = Counter()
     gc.freeze()
     for _ in range(arguments.validations):
-        arms: dict[str, list[Arm]] = {}
+        arms: dict[str, list[ComparableRuns]] = {}
         words: dict[str, str] = {}
         for look, level in enumerate(levels):
             for _ in range(2 ** max(0, look - 1)):
@@ -134,12 +134,12 @@ def supported(counts: Mapping[str, int], validations: int) -> pd.DataFrame:
 
 
 def _more_runs(
-    earlier: dict[str, list[Arm]],
+    earlier: dict[str, list[ComparableRuns]],
     cells: dict[str, Any],
     pools: dict[Any, reference.Sample],
     rng: Any,
     stretch: float,
-) -> dict[str, list[Arm]]:
+) -> dict[str, list[ComparableRuns]]:
     """The arms of each experiment, after it has run once more."""
     arms = {
         name: [_arm(group, pools, name, rng, stretch) for group in _grouped(cells[name])]
@@ -153,7 +153,9 @@ def _more_runs(
     return arms
 
 
-def _findings(arms: dict[str, list[Arm]], rng: Any, *, quick: bool) -> list[verdict.Finding]:
+def _findings(
+    arms: dict[str, list[ComparableRuns]], rng: Any, *, quick: bool
+) -> list[verdict.Finding]:
     packets, (dead,) = arms["half_the_packets_die"], arms["half_the_nodes_die"]
     packets = [*packets, *arms.get("latency", ())]
     lossy, clean = (
@@ -175,7 +177,7 @@ def _grouped(cells: Any) -> list[list[Cell]]:
 
 def _arm(
     group: list[Cell], pools: dict[Any, reference.Sample], name: str, rng: Any, stretch: float
-) -> Arm:
+) -> ComparableRuns:
     frames = []
     for cell in group:
         pool = pools[name, cell.index]
@@ -203,13 +205,13 @@ def _arm(
         "faults": describe(cell.faults),
     }
     rows = pd.concat(frames, ignore_index=True).assign(voided=False, unhealthy="")
-    return Arm("push", conditions, rows, faults=cell.faults)
+    return ComparableRuns("push", conditions, rows, faults=cell.faults)
 
 
 def _first_rounds(rng: Any) -> Any:
     """How many the source's own round reaches, and who of them dies out: by the limit's law."""
 
-    def draw(arm: Arm, infected: int) -> estimates.Proportion:
+    def draw(arm: ComparableRuns, infected: int) -> estimates.Proportion:
         b, loss = int(arm.conditions["fan_out"]), float(arm.conditions["loss_ratio"])
         reached = rng.binomial(b, 1 - loss, len(arm.rows))
         trials = int((reached == infected).sum())

@@ -37,7 +37,7 @@ from testbed.claims.rules.model_samples import ModelSampler
 from testbed.experiment import Cell
 from testbed.simulator.oracles import reference
 from testbed.verdicts import verdict
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 POOL = 4000
 """Number of reference epidemics for each cell. The runs of a validation are drawn from them."""
@@ -104,7 +104,7 @@ class Budget:
             "seconds": round(datagrams / run.datagrams_per_s, 1),
         }
 
-    def runs(self) -> list[Arm]:
+    def runs(self) -> list[ComparableRuns]:
         """All arms of one look."""
         return [
             self.spread("push"),
@@ -113,7 +113,7 @@ class Budget:
             self.saturated("topology_aware", lambda nodes: 2 / nodes),
         ]
 
-    def spread(self, protocol: str) -> Arm:
+    def spread(self, protocol: str) -> ComparableRuns:
         """An arm of disseminations with one validation's repeats."""
         rows = []
         for cell in self.latency:
@@ -133,7 +133,7 @@ class Budget:
             )
         return _arm(protocol, self.latency, pd.concat(rows, ignore_index=True))
 
-    def saturated(self, protocol: str, chance: Any) -> Arm:
+    def saturated(self, protocol: str, chance: Any) -> ComparableRuns:
         """An arm of batches with one validation's rounds, ten rows a size."""
         rows = []
         for cell in self.core:
@@ -155,7 +155,7 @@ def validations(budget: Budget, count: int) -> Iterator[tuple[int, list[verdict.
     levels = [share * verdict.ALPHA for share in DOUBLING]
     gc.freeze()  # statsmodels collects garbage at each of Holm's procedures
     for _ in range(count):
-        arms: list[Arm] = []
+        arms: list[ComparableRuns] = []
         fallen: dict[str, verdict.Verdict] = {}
         looks = 0
         for level in levels:
@@ -172,7 +172,9 @@ def validations(budget: Budget, count: int) -> Iterator[tuple[int, list[verdict.
         yield looks, [*fallen.values()]
 
 
-def _judge(modelled: list[verdict.Finding], arms: list[Arm], level: float) -> list[verdict.Verdict]:
+def _judge(
+    modelled: list[verdict.Finding], arms: list[ComparableRuns], level: float
+) -> list[verdict.Verdict]:
     uniform, aware, uniform_load, aware_load = arms
     findings = [
         *modelled,
@@ -186,7 +188,7 @@ def _judge(modelled: list[verdict.Finding], arms: list[Arm], level: float) -> li
     return claims.decide_claims(findings, {"scaling": level})
 
 
-def _joined(one: Arm, other: Arm) -> Arm:
+def _joined(one: ComparableRuns, other: ComparableRuns) -> ComparableRuns:
     return replace(one, rows=pd.concat([one.rows, other.rows], ignore_index=True))
 
 
@@ -232,7 +234,7 @@ def _pool(cell: Cell) -> reference.Sample:
     )
 
 
-def _arm(protocol: str, cells: tuple[Cell, ...], rows: pd.DataFrame) -> Arm:
+def _arm(protocol: str, cells: tuple[Cell, ...], rows: pd.DataFrame) -> ComparableRuns:
     cell = cells[0]
     conditions = {
         "evidence": "emulated",
@@ -244,7 +246,7 @@ def _arm(protocol: str, cells: tuple[Cell, ...], rows: pd.DataFrame) -> Arm:
         "retention": cell.options["retention"],
         "loss_ratio": cell.loss_ratio,
     }
-    return Arm(protocol, conditions, rows.assign(voided=False, unhealthy=""))
+    return ComparableRuns(protocol, conditions, rows.assign(voided=False, unhealthy=""))
 
 
 def _show(frame: pd.DataFrame, markdown: bool) -> str:

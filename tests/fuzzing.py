@@ -129,7 +129,7 @@ def _events(inputs: Sequence[bytes]) -> None:
     for host, data in enumerate(inputs):
         records, torn = collector.parse_trace(data)
         pieces.append((records, np.full(len(records), host, dtype=np.int32), torn))
-    records, hosts, _ = collector.join_pieces(pieces)
+    records, hosts, _ = collector.join_trace_chunks(pieces)
     events = collector.make_events(records, hosts, pd.Series({1: 0}))
     assert len(events) <= len(records)
     collector.select_deliveries(events)

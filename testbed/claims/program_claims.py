@@ -26,7 +26,7 @@ from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import predicted_load, rules, selection, size_tests
 from testbed.verdicts.claim import Claim
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.size_series import list_size_blocks
 from testbed.verdicts.verdict import ALPHA, Finding
 
@@ -74,10 +74,10 @@ def _judge_latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
     return findings
 
 
-def _describe_wait(tables: Sequence[RunTables], arm: Arm) -> str:
+def _describe_wait(tables: Sequence[RunTables], arm: ComparableRuns) -> str:
     """Returns a reason against a verdict if the wait for polling the program (`ask`) exceeds
     `TOLERANCE` of the measured time at some size; otherwise ""."""
-    for (place, _), runs in arm.healthy.groupby(["directory", "nodes"]):
+    for (place, _), runs in arm.valid_runs.groupby(["directory", "nodes"]):
         finished = runs[runs["seconds_to_all"] < math.inf]
         waits = polling.find_waits(tables[int(str(place))], "seconds_to_all", finished["run"])
         if waits.sum() > TOLERANCE * finished["seconds_to_all"].sum():
@@ -99,7 +99,7 @@ def _judge_survival(tables: Sequence[RunTables], program: str) -> list[Finding]:
     return [_judge_reach(node_failure.CLAIM, node_failure.REACH, arm, words) for arm in hit]
 
 
-def _judge_reach(claim: Claim, part: str, arm: Arm, words: str) -> Finding:
+def _judge_reach(claim: Claim, part: str, arm: ComparableRuns, words: str) -> Finding:
     """Returns the finding on the share of the runs in which a multicast reaches every correct node.
     `words` replaces the claim's statement."""
     reach = size_tests.Reach.from_arm(arm).report("fraction of runs that reach every live node")
@@ -146,10 +146,10 @@ def _judge_core_load(tables: Sequence[RunTables], program: str) -> list[Finding]
     return findings
 
 
-def _explain_missing_totals(tables: Sequence[RunTables], arm: Arm) -> Iterator[str]:
+def _explain_missing_totals(tables: Sequence[RunTables], arm: ComparableRuns) -> Iterator[str]:
     """Yields a reason for each cell whose total packets a multicast could not be measured."""
     for place, cell, nodes in arm.rows[["directory", "cell", "nodes"]].drop_duplicates().to_numpy():
-        runs = tables[place].healthy()
+        runs = tables[place].valid_runs()
         if reason := added_load.get_unmeasurable_reason(tables[place], cell):
             has_period = bool(cell_conditions.read_conditions(tables[place])[cell].rounds_s)
             why = added_load.explain_reason(reason, has_period)
@@ -169,7 +169,7 @@ JUDGES: Mapping[str, Judge] = {
 """By claim. `_judge_latency` judges C5 instead of C1 if half of the packets are lost."""
 
 
-def _select_arms(tables: Sequence[RunTables], program: str) -> list[Arm]:
+def _select_arms(tables: Sequence[RunTables], program: str) -> list[ComparableRuns]:
     """Returns a program's arms of disseminations. Times are in seconds, because not every program
     has a period."""
     arms = []
@@ -184,7 +184,7 @@ def _select_arms(tables: Sequence[RunTables], program: str) -> list[Arm]:
     return arms
 
 
-def _skip_checks(claim: Claim, arm: Arm) -> list[Finding]:
+def _skip_checks(claim: Claim, arm: ComparableRuns) -> list[Finding]:
     """Returns a skipped finding for each check of a claim, because checks do not apply to
     programs."""
     checks = [part for part, registered in claim.parts.items() if registered.check]

@@ -17,7 +17,7 @@ from testbed.errors import UsageError, warn_plugin_failed
 from testbed.experiment import plugin_modules
 from testbed.records.tables import RunTables
 from testbed.verdicts import larger_sizes, verdict
-from testbed.verdicts.claim import ALL, Claim
+from testbed.verdicts.claim import WHOLE_CLAIM, Claim
 from testbed.verdicts.claim_standing import Standing, decide_standing
 from testbed.verdicts.user_protocols import list_failure_doubts, list_payload_blocks
 from testbed.verdicts.user_protocols import list_user_protocols as users
@@ -286,7 +286,7 @@ def _deduplicate_unmet_assumptions(findings: list[verdict.Finding]) -> list[verd
         *(
             each
             for each in findings
-            if not each.assumption and (each.runs or parts.isdisjoint((each.part, ALL)))
+            if not each.assumption and (each.runs or parts.isdisjoint((each.part, WHOLE_CLAIM)))
         ),
         *outside.values(),
     ]

@@ -126,7 +126,7 @@ def _conclude_validation(
     standings = registry.standings(rows)
     claim_statuses = claim_standing.exit_statuses(standings, named=named)
     if junit is not None:
-        deciding_row_ids = {id(row) for standing in standings for row in standing.deciding}
+        deciding_row_ids = {id(row) for standing in standings for row in standing.deciding_verdicts}
         verdict_statuses = [
             exit_code([row], registered=False) if id(row) in deciding_row_ids else None
             for row in rows

@@ -48,7 +48,7 @@ def evaluate(
     if not isinstance(result, RunTables):
         return _evaluate_sweep(result)
     rows = cell_summary.summarize_cells(result)
-    advise: remedy_text.Advise = remedy_text.describe_remedy
+    advise: remedy_text.RemedyWriter = remedy_text.describe_remedy
     if run_dir is not None:
         advise = partial(remedy_commands.write_command, run_dir, result.manifest)
     # The user of a script needs remedies in Python, even if a command shows the result.

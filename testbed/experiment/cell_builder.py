@@ -89,7 +89,7 @@ def make_cell(
         parameters=filled_parameters,
         nodes=grid.nodes,
         loss_ratio=grid.loss_ratio,
-        timing=grid.timing if program is None else programs.TIMING,
+        timing=grid.timing if program is None else programs.UNKNOWN_TIMING,
         run=settings._convert_duration_to_rounds(),
         faults=faults,
         network="" if file_graph is None else manifest_json.to_text(file_graph),

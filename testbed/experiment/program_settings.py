@@ -77,7 +77,7 @@ def fit_settings_to_program(
     program.check_payload(run.payload_bytes)
     alone = program.apart_s is None or run.kind == "stream" or faults
     at_once = run.concurrent or (1 if alone else None)
-    return replace(run, round_s=program.period_s or catalog.SECOND, concurrent=at_once)
+    return replace(run, round_s=program.period_s or catalog.DEFAULT_PERIOD_S, concurrent=at_once)
 
 
 def apply_program_period(cells: Sequence[Cell]) -> tuple[Cell, ...]:

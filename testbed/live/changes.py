@@ -21,8 +21,8 @@ from typing import Any
 from testbed.emulator.kernel import rtnetlink
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.network import Network
-from testbed.emulator.network.links import channel_of
-from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.network.links import open_netlink_socket
+from testbed.emulator.network.nodes import open_node_netns
 from testbed.errors import TestbedError
 from testbed.live.impairments import Direction
 from testbed.live.layout import Layout
@@ -111,7 +111,7 @@ class ChangeListener:
         if node.inNamespace:  # otherwise it has the routes and rules of the machine
             groups[socket.NETLINK_ROUTE] |= _ROUTING_GROUPS
             groups[NETLINK_NETFILTER] = _NFTABLES_GROUP
-        with os.fdopen(netns := netns_of(node)), in_netns(netns):
+        with os.fdopen(netns := open_node_netns(node)), in_netns(netns):
             for protocol, mask in groups.items():
                 channel = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol)
                 stack.enter_context(channel).bind((0, mask))
@@ -155,7 +155,7 @@ class ChangeListener:
         """Yields a change for each link of a node that went down or up since the last call."""
         up: set[str] = set()
         # The node may have been deleted.
-        with suppress(OSError, TestbedError), channel_of(node) as channel:
+        with suppress(OSError, TestbedError), open_netlink_socket(node) as channel:
             up = {info.name for info in rtnetlink.list_links(channel) if info.up}
         for intf in [*node.intfs.values()]:
             if (link := intf.link) and getattr(link, "intf1", None) and link.intf2:

@@ -10,7 +10,7 @@ from typing import Any
 from agents.options import describe, make, option, suggest_names
 from testbed.errors import UsageError
 from testbed.experiment.defaults import warn_of_misfits
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import check_commands
 from testbed.experiment.settings import Grid, RunSettings
@@ -39,8 +39,8 @@ def list_setting_names(protocol: str) -> list[str]:
     ]
 
 
-def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
-    """Checks the settings, and returns an `Order`: the command that starts a multicast on the
+def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> StartCommand:
+    """Checks the settings, and returns the command that starts a multicast on the
     agents. The caller adds the run number and the source for each multicast. Values may be strings.
     Raises `UsageError` or `OptionError`."""
     catalog.forget_edited()
@@ -84,8 +84,8 @@ def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
         unused = program.unused_payload(run.payload_bytes) if select_given("payload_bytes") else ()
         for remark in (*unused, *program.unused_options(asdict(checked_options))):
             notices.warn(f"program {program.name}: {remark}")
-        round_s, source = program.period_s or catalog.SECOND, program.source
-    return Order(
+        round_s, source = program.period_s or catalog.DEFAULT_PERIOD_S, program.source
+    return StartCommand(
         run=0,
         seed=live.seed,
         protocol=protocol if protocol in catalog.list_known_names() else source,

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from agents.options import suggest_names
 from testbed.emulator.kernel import rtnetlink
 from testbed.emulator.network import Network
-from testbed.emulator.network.links import channel_of
+from testbed.emulator.network.links import open_netlink_socket
 from testbed.errors import UsageError
 from topologies.formats import wiring_graph
 from topologies.formats.forwarding_hosts import find_forwarding_hosts
@@ -186,7 +186,7 @@ def select_routers(net: Network, forwarding: Collection[str]) -> set[str]:
 def _read_address(host: Any) -> str:
     """Returns a host's IPv4 address. It asks the kernel, because scripts may also set addresses
     with shell commands."""
-    with channel_of(host) as channel:
+    with open_netlink_socket(host) as channel:
         addresses = rtnetlink.addresses(channel)
     addresses.pop(rtnetlink.LOOPBACK, None)
     assigned = [str(each.ip) for of_device in addresses.values() for each in of_device]

@@ -11,7 +11,7 @@ from socket import inet_aton
 
 from testbed.emulator.kernel import queue_counts
 from testbed.emulator.network import Network
-from testbed.emulator.network.links import channel_of
+from testbed.emulator.network.links import open_netlink_socket
 from testbed.emulator.shaping.netem import Netem
 from testbed.emulator.shell.path_tracer import PathTracer
 from testbed.live.impairments import LinkImpairments
@@ -41,7 +41,7 @@ def list_user_queues(links: LinkImpairments) -> Iterator[str]:
         # `placed` has the ports on which the testbed installed a queue. `way` names the device.
         shaped_devices = {(port.router, port.way) for port in net.shaping.placed.values()}
     for node in (*net.hosts, *net.routers):
-        with channel_of(node) as channel:
+        with open_netlink_socket(node) as channel:
             for device, queues in queue_counts.read(channel).items():
                 expected_queues = 1 if (node.name, device) in shaped_devices else 0
                 if len(queues) > expected_queues and device != "lo":

@@ -38,7 +38,7 @@ from testbed.emulator.hosts.skip_command import Skip
 from testbed.errors import TestbedError
 from testbed.experiment.faults import KINDS
 from testbed.experiment.faults.timeline import State, Timeline
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.programs import catalog
 from testbed.live import interrupts
@@ -68,7 +68,7 @@ MAX_RECORDS = 1_000_000
 SILENT_ROUNDS = 2
 """A run counts as silent after this many rounds without a send. A gossiping host sends in every
 round, and the second round allows for the offsets between the hosts' rounds."""
-_TIMED_EVENTS = [Event[kind] for _, kinds in health.GATES.values() for kind in kinds]
+_TIMED_EVENTS = [Event[kind] for _, kinds in health.LATENESS_CHECKS.values() for kind in kinds]
 """The events whose lateness is checked. The `value` of their records is that lateness in ns."""
 
 
@@ -105,7 +105,7 @@ class DetectorReport(NamedTuple):
 class Run:
     """The recording of one multicast, or of a failure detector before the first multicast."""
 
-    order: Order
+    order: StartCommand
     """The command that started the run on the agents."""
     network: Description
     start_ns: int
@@ -122,7 +122,7 @@ class Run:
     because the last missing host was killed. Then it is the sample after that kill."""
     stopped: Sample | None = None
     """The sample after the agents stopped the run."""
-    given_up: Sample | None = None
+    unsuccessful_wait_sample: Sample | None = None
     """The sample from the latest time that a wait for this run ended without success."""
     has_mixed_counts: bool = False
     """Whether the run's counts include the packets of another multicast."""
@@ -188,10 +188,14 @@ class Monitor:
     runs."""
 
     def __init__(
-        self, session: LiveSession, listener: ChangeListener, order: Order, checks: GossipChecks
+        self,
+        session: LiveSession,
+        listener: ChangeListener,
+        order: StartCommand,
+        checks: GossipChecks,
     ) -> None:
         self._checks = checks
-        self._pause_factor = 0 if session.skipping else _PAUSE_FACTOR
+        self._pause_factor = 0 if session.virtual_time_fleet else _PAUSE_FACTOR
         self.session, self._listener = session, listener
         self.round_s = round_s = order.round_s
         self.injector = FaultInjector(session, (), Timeline((), (), {}, {}, {}), round_s)
@@ -221,7 +225,7 @@ class Monitor:
         self._round_ns = round(round_s * 1e9)
         self._next_sample_ns = self.samples[0].time_ns + self._round_ns
         self._thread = threading.Thread(target=self._poll_session, name="gossip", daemon=True)
-        if not session.skipping:
+        if not session.virtual_time_fleet:
             self._thread.start()
 
     def check(self) -> None:
@@ -238,7 +242,7 @@ class Monitor:
     def wait_until(self, time_ns: int) -> None:
         """Waits until a time on the agents' clock, or until the agents or the counters fail."""
         while not self.failure and (remaining_ns := time_ns - self.session.now_ns()) > 0:
-            if self.session.skipping:
+            if self.session.virtual_time_fleet:
                 self.wait_briefly(time_ns)
             else:
                 time.sleep(min(remaining_ns, self._round_ns) / 1e9)
@@ -246,7 +250,7 @@ class Monitor:
     def wait_briefly(self, limit_ns: int) -> None:
         """Waits for a few milliseconds. In virtual time, it waits until the next round is sampled
         or a multicast is complete, but at most until `limit_ns`."""
-        if self.session.skipping:
+        if self.session.virtual_time_fleet:
             self.record_changes()
             self._skip(limit_ns)
         else:
@@ -276,10 +280,10 @@ class Monitor:
     def _pass_instant(self, duration_ns: int = 0) -> None:
         """In virtual time, lets the agents carry out their commands, and all events that are due
         within `duration_ns`. Does nothing in real time."""
-        if self.session.skipping:
+        if self.session.virtual_time_fleet:
             self._skip(self.session.now_ns() + duration_ns)
 
-    def start(self, orders: Sequence[Order], network: Description) -> list[Run]:
+    def start(self, orders: Sequence[StartCommand], network: Description) -> list[Run]:
         """Starts a run for each start command in `orders`, and returns the runs once their sources
         have the multicasts."""
         session = self.session
@@ -355,7 +359,7 @@ class Monitor:
         with interrupts.postpone(), self.lock:
             step, *_ = KINDS[change.kind].steps
             sides = [frozenset(side) for side in change.sides]
-            if self.session.skipping:
+            if self.session.virtual_time_fleet:
                 self.record_changes()
                 self._pass_instant(1)
             if change.kind == "restart" and self._restart_loses_rumors:
@@ -389,7 +393,7 @@ class Monitor:
                 time_ns = self._changes_recorded_ns if by_testbed else each.time_ns
                 changes.append(replace(each, time_ns=time_ns))
             self._changes_recorded_ns = now_ns = self.session.now_ns()
-            if not self.session.skipping:
+            if not self.session.virtual_time_fleet:
                 self.changes += changes
             elif changes:
                 for each in changes:
@@ -473,7 +477,7 @@ class Monitor:
         samples = [self.sample()]
         cpu_ns = time.thread_time_ns() - began_ns
         rounds_apart = math.ceil((1 + _PAUSE_FACTOR) * cpu_ns / self._round_ns)
-        if self.session.skipping:
+        if self.session.virtual_time_fleet:
             rounds_apart = 1
         intervals = max(1, int(rounds / max(1, rounds_apart)))
         for number in range(1, intervals + 1):
@@ -486,7 +490,7 @@ class Monitor:
 
     def _make_load(self, counts: Sequence[Count]) -> Load:
         graph = self.session.layout.graph
-        amounts = loads.sum_amounts(graph, counts, self._data_types, with_own=True)
+        amounts = loads.sum_traffic_counts(graph, counts, self._data_types, with_own=True)
         return Load(select_leaving_core(graph, counts), lambda: amounts)
 
     def _make_run_load(self, number: int, readings: Mapping[str, RouterReading]) -> Load:
@@ -496,8 +500,10 @@ class Monitor:
             return [count for name in routers for count in readings[name].counts.get(number, ())]
 
         @cache
-        def sum_amounts() -> loads.Amounts:
-            return loads.sum_amounts(graph, list_counts(readings), self._data_types, with_own=True)
+        def sum_amounts() -> loads.TrafficCounts:
+            return loads.sum_traffic_counts(
+                graph, list_counts(readings), self._data_types, with_own=True
+            )
 
         core_routers = sorted(readings.keys() & (graph.cores | graph.detour_routers))
         return Load(select_leaving_core(graph, list_counts(core_routers)), sum_amounts)

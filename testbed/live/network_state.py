@@ -18,7 +18,7 @@ from agents.options import OptionError, suggest_names
 from testbed.emulator.counters.forwarded import ForwardCounter
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.network import Network, tclinks
-from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.network.nodes import open_node_netns
 from testbed.errors import ShapingError, TestbedError, UsageError
 from testbed.live import virtual_time
 from testbed.live.impairments import DirectionFilter, LinkImpairments
@@ -78,7 +78,7 @@ class NetworkState:
         routers = (*self.net.routers, *filter(_is_router, self.net.hosts))
         uncounted = [router for router in routers if router.name not in self.counters]
         with ThreadPoolExecutor() as pool:  # each new counter waits for an nft process
-            counters = pool.map(ForwardCounter, map(netns_of, uncounted))
+            counters = pool.map(ForwardCounter, map(open_node_netns, uncounted))
             for router, counter in zip(uncounted, counters, strict=True):
                 self.counters[router.name] = self.resources.enter_context(closing(counter))
 
@@ -193,7 +193,7 @@ def as_usage_error() -> Iterator[None]:
 @contextmanager
 def enter_namespace(node: Any) -> Iterator[None]:
     """Moves this thread into a node's network namespace for the `with` block."""
-    netns = netns_of(node)
+    netns = open_node_netns(node)
     try:
         with namespaces.in_netns(netns):
             yield

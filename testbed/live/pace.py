@@ -1,7 +1,7 @@
 """Decides how many live runs may be concurrent, and which to repeat because the machine was busy.
 
 The rules are those of experiments, in `testbed.runner.emulation.late_runs`, except that a repeat
-keeps the round length that the user has chosen. An `Order` is the start command for the agents,
+keeps the round length that the user has chosen. An *order* is the `StartCommand` for the agents,
 with the protocol, its options and the round length.
 """
 
@@ -13,7 +13,7 @@ import pandas as pd
 
 from agents.large_messages import MAX_SMALL
 from testbed.experiment.plan import link_state, void_reasons
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.experiment.settings import RunSettings
 from testbed.live.saving.measurement import Measurement
 from testbed.records import collector
@@ -27,25 +27,29 @@ _MAX_CONCURRENT_RUMORS = 10
 """Rumors that start together delay each other's start, and each makes the counters slower to
 read."""
 _INTERVAL_ROUNDS = 20
-"""An interval of a load measurement lasts at most this many rounds or `late_runs.PART_S` seconds,
-whichever is longer."""
+"""An interval of a load measurement lasts at most this many rounds or `late_runs.LOAD_INTERVAL_S`
+seconds, whichever is longer."""
 
 
-def describe_shared_state(order: Order, graph: Graph) -> str:
+def describe_shared_state(order: StartCommand, graph: Graph) -> str:
     """Returns a phrase for the state, such as queues, through which concurrent rumors affect each
     other's results. Empty if there is none."""
     if order.payload_bytes > MAX_SMALL:
         return "the hosts' queues for large messages"
     impairments = [*graph.impairments()]
-    # At `AMPLE_MBIT` or more, the queue of a rate limit is negligible.
-    is_fast = all((each.rate_mbit or math.inf) >= link_state.AMPLE_MBIT for each in impairments)
+    # At `MIN_SHARED_LINK_RATE_MBIT` or more, the queue of a rate limit is negligible.
+    is_fast = all(
+        (each.rate_mbit or math.inf) >= link_state.MIN_SHARED_LINK_RATE_MBIT for each in impairments
+    )
     # Find the impairments in use that keep state between packets, such as loss bursts.
     names = impairment_effects.list_used_fields(impairments, *impairment_effects.STATE)
-    states = [link_state.STATES[name] for name in names if not (is_fast and name == "rate_mbit")]
+    states = [
+        link_state.STATEFUL_FIELDS[name] for name in names if not (is_fast and name == "rate_mbit")
+    ]
     return f"the links' {abbreviate_distinct_names(states)}" if states else ""
 
 
-def choose_concurrency(order: Order, graph: Graph, datagram_cost: int) -> int:
+def choose_concurrency(order: StartCommand, graph: Graph, datagram_cost: int) -> int:
     """Returns how many rumors all hosts can gossip within an experiment's default
     `datagrams_per_s`. `datagram_cost` is the relative CPU cost of a datagram in the shaper."""
     if describe_shared_state(order, graph):
@@ -60,7 +64,7 @@ def choose_concurrency(order: Order, graph: Graph, datagram_cost: int) -> int:
 def split_rounds(rounds: float, round_s: float) -> list[float]:
     """Divides a load measurement into intervals, and returns the rounds of each. All but the last
     are whole numbers, because synchronous hosts send in bursts."""
-    count = math.ceil(rounds / max(int(late_runs.PART_S / round_s), _INTERVAL_ROUNDS))
+    count = math.ceil(rounds / max(int(late_runs.LOAD_INTERVAL_S / round_s), _INTERVAL_ROUNDS))
     starts = [rounds * index // count for index in range(count)]
     return [*map(float, np.diff([*starts, rounds]))]
 
@@ -78,7 +82,9 @@ def _tabulate_runs(runs: Sequence[Measurement]) -> tuple[pd.DataFrame, pd.DataFr
         }
         for each in runs
     )
-    records, hosts, _ = collector.join_pieces(piece for each in runs for piece in each.records)
+    records, hosts, _ = collector.join_trace_chunks(
+        piece for each in runs for piece in each.records
+    )
     events = collector.make_events(records, hosts, table.set_index("run")["start_ns"])
     return health.void_runs(table, events), events
 

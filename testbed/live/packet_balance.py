@@ -22,11 +22,11 @@ from agents.large_messages import MAX_SMALL
 from agents.runtime.udp_driver import LARGE_BUFFER_BYTES
 from testbed.emulator.hosts import kernel_counts
 from testbed.emulator.kernel import namespaces
-from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.network.nodes import open_node_netns
 from testbed.emulator.shaping import Shaper
 from testbed.emulator.shell import live_network
 from testbed.errors import TestbedError
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.live.changes import Change
 from testbed.live.impairments import LinkImpairments
 from testbed.live.layout import natural_sort_key
@@ -86,7 +86,7 @@ class PacketBalance:
     """Accounts for every datagram of the agents. Call `begin` before runs start, and `check` after
     them."""
 
-    def __init__(self, links: LinkImpairments, monitor: Monitor, order: Order) -> None:
+    def __init__(self, links: LinkImpairments, monitor: Monitor, order: StartCommand) -> None:
         self._links, self._net = links, links.net
         self._monitor, self._session = monitor, monitor.session
         self._hosts = self._session.layout.hosts
@@ -282,7 +282,7 @@ class PacketBalance:
             places = " and ".join(each.place for each in worst[:2] if each.missing > 0)
         return (
             f"{places or whole.place}: {whole.missing} datagrams are unaccounted for: "
-            f"{whole.worded()}; remove whatever drops them there, such as a tc queue or a "
+            f"{whole.describe_counts()}; remove whatever drops them there, such as a tc queue or a "
             "firewall rule, and set loss with `loss` (`set_loss` in a script)"
         )
 
@@ -348,7 +348,7 @@ class PacketBalance:
             reading.undelivered[name] = ip["InReceives"] - ip["InDelivers"]
             reading.overflows += udp["RcvbufErrors"]
             reading.all_sent += udp["OutDatagrams"]
-        if skipping := self._session.skipping:
+        if skipping := self._session.virtual_time_fleet:
             in_flight["the network", _IN_FLIGHT] += skipping.held
         return reading
 
@@ -362,5 +362,5 @@ def _make_balance(place: str, terms: dict[str, int]) -> Balance:
 
 
 def _has_firewall(node: Any) -> bool:
-    with os.fdopen(netns := netns_of(node)), namespaces.in_netns(netns):
+    with os.fdopen(netns := open_node_netns(node)), namespaces.in_netns(netns):
         return live_network.has_rules(netns)

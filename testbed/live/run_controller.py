@@ -15,7 +15,7 @@ import numpy as np
 from agents.options import suggest_names
 from agents.seeds import derive_seed
 from testbed.errors import TestbedError, UsageError
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.live import notices, pace, virtual_time
 from testbed.live.changes import Change, ChangeListener
@@ -42,7 +42,7 @@ class RunController:
         self,
         network: NetworkState,
         describer: Describer,
-        order: Order,
+        order: StartCommand,
         trace_folder: Path,
         stack: ExitStack,
     ) -> None:
@@ -102,7 +102,8 @@ class RunController:
     def _wait_until_drained(self) -> None:
         """Waits until no packet is in flight, unless some host is still sending."""
         monitor = self.monitor
-        if monitor.session.skipping:  # the agents have discarded those of the stopped runs
+        # The agents have discarded those of the stopped runs.
+        if monitor.session.virtual_time_fleet:
             return
         deadline_s = time.monotonic() + _MAX_DRAIN_S
         previous = monitor.sample()

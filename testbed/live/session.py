@@ -21,11 +21,11 @@ from testbed.emulator.hosts.program_findings import ProgramFindings
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.kernel.namespaces import in_netns, restore_netns
 from testbed.emulator.network import Bridge, Network
-from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.network.nodes import open_node_netns
 from testbed.emulator.routing.multicast import Multicast
 from testbed.emulator.shaping import Shaper
 from testbed.errors import UsageError
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.live.layout import Layout
 from testbed.records.fidelity.packet_counts import Count
 from topologies.formats.wiring import abbreviate_distinct_names
@@ -36,7 +36,9 @@ class LiveSession(Session):
     `order` is the agents' start command, and `findings` collects warnings about an external
     program."""
 
-    def __init__(self, net: Network, layout: Layout, order: Order, trace: Path, clock: str) -> None:
+    def __init__(
+        self, net: Network, layout: Layout, order: StartCommand, trace: Path, clock: str
+    ) -> None:
         graph, self.findings = layout.graph, ProgramFindings()
         super().__init__(
             layout.agent_graph or graph,
@@ -61,7 +63,7 @@ class LiveSession(Session):
 
     def _prepare_network(self, stack: ExitStack) -> None:
         def open_netns(node: Any) -> int:
-            stack.callback(os.close, descriptor := netns_of(node))
+            stack.callback(os.close, descriptor := open_node_netns(node))
             return descriptor
 
         # `sides` names the subnet or link behind each interface of each router. It is None if the

@@ -35,7 +35,7 @@ class Rumor:
         finally:
             if not run.end:
                 # Keep the counter readings from the time at which the wait was abandoned.
-                run.given_up = self.take_last_sample()
+                run.unsuccessful_wait_sample = self.take_last_sample()
         if self.monitor.failure:
             self.monitor.check()
         self.controller.check_link_lateness()
@@ -72,8 +72,7 @@ class Rumor:
         missing = self.run.alive - reached
         if not (reached and missing):
             return False
-        # `parted` says whether two nodes cannot reach each other.
-        return all(faults.parted(one, other) for one in reached for other in missing)
+        return all(faults.are_disconnected(one, other) for one in reached for other in missing)
 
     def list_reach_steps(self) -> list[tuple[int, int, int]]:
         """Returns each change in the set of live hosts with the rumor, in chronological order. A

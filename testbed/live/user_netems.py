@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from testbed.emulator.kernel import queue_counts
 from testbed.emulator.network import Network
-from testbed.emulator.network.links import channel_of
+from testbed.emulator.network.links import open_netlink_socket
 from testbed.emulator.shaping.netem import Netem
 from testbed.errors import TestbedError
 from testbed.live.impairments import Direction, LinkImpairments
@@ -51,7 +51,7 @@ def list_queues(net: Network) -> Iterator[tuple[Direction, list[queue_counts.Que
         namespace = node if node.inNamespace else None
         if namespace not in by_namespace:
             # The node may have been stopped.
-            with suppress(OSError, TestbedError), channel_of(node) as channel:
+            with suppress(OSError, TestbedError), open_netlink_socket(node) as channel:
                 by_namespace[namespace] = queue_counts.read(channel)
         for intf in node.intfList() if namespace in by_namespace else ():
             link = intf.link

@@ -14,7 +14,7 @@ lazy from agents.trace import Event
 lazy from testbed.analysis.queries.load import link_utilization
 lazy from testbed.errors import UsageError
 lazy from testbed.experiment.plan import virtual_time
-lazy from testbed.experiment.plan.orders import Order
+lazy from testbed.experiment.plan.orders import StartCommand
 lazy from testbed.live import manual_changes
 lazy from testbed.live.changes import Change
 lazy from testbed.live.impairments import LinkImpairments
@@ -42,7 +42,7 @@ def check_links(graph: Graph) -> None:
     reject(virtual_time.find_link_need(graph))
 
 
-def check_gossip(order: Order, links: LinkImpairments) -> None:
+def check_gossip(order: StartCommand, links: LinkImpairments) -> None:
     if any(manual_changes.list_user_queues(links)):
         reject(_USER_QUEUE)
     reject(_find_protocol_need(order, links))
@@ -60,7 +60,7 @@ def check_new_impairment(name: str, before: Impairment, after: Impairment) -> No
 class GossipChecks:
     """Tells the monitor why a gossip cannot continue in virtual time."""
 
-    def __init__(self, order: Order, links: LinkImpairments, graph: Graph) -> None:
+    def __init__(self, order: StartCommand, links: LinkImpairments, graph: Graph) -> None:
         """`graph` has the node numbers that the agents use."""
         self._order, self._links, self._graph = order, links, graph
         self.has_limits = links.clock == "skip" and virtual_time.has_link_limits(graph)
@@ -81,7 +81,7 @@ class GossipChecks:
     def explain_overload(self, now_ns: int) -> str:
         """Returns an error if the recent sends came near a link's limits, by the test that an
         experiment applies afterwards; otherwise ""."""
-        records, hosts, _ = collector.join_pieces(self._recent)
+        records, hosts, _ = collector.join_trace_chunks(self._recent)
         round_s = self._order.round_s
         half_ns = 1e9 * round_s / 2
         is_recent = records["time_ns"] // half_ns >= now_ns // half_ns - 1
@@ -109,7 +109,7 @@ def explain_other_traffic(graph: Graph) -> str:
     )
 
 
-def _find_protocol_need(order: Order, links: LinkImpairments) -> str:
+def _find_protocol_need(order: StartCommand, links: LinkImpairments) -> str:
     assert links.net.graph is not None
     graph = apply_impairments(links.net.graph, links.read_by_direction())
     return virtual_time.find_protocol_need(order.protocol, order.payload_bytes, graph)

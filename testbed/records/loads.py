@@ -22,7 +22,7 @@ from testbed.records.tables import AMOUNTS
 from topologies.graph import Graph
 from topologies.model.elements import format_link_label
 
-Amounts = npt.NDArray[np.int64]
+TrafficCounts = npt.NDArray[np.int64]
 """A row for each of `Graph.places`: packets and bytes with data, then those without. Two further
 columns may have the packets and bytes that a link got from its router's own subnets, or that a
 router returned to the core. They are negative for a router that cannot count that."""
@@ -45,7 +45,7 @@ class Measurement:
     part: int
     rounds: float | npt.NDArray[np.float64]
     """Its length, summed over the runs. Routers that are read one after the other have one each."""
-    amounts: Amounts
+    amounts: TrafficCounts
 
 
 def data_types(cell: Cell) -> set[int]:
@@ -53,11 +53,11 @@ def data_types(cell: Cell) -> set[int]:
     return {kind for kind, each in catalog.load(cell.protocol_source).messages.items() if each.DATA}
 
 
-def sum_amounts(
+def sum_traffic_counts(
     graph: Graph, counts: Iterable[Count], data: Container[int], *, with_own: bool = False
-) -> Amounts:
+) -> TrafficCounts:
     """Sums the kernel's counts into packets and bytes for each router and link. `data` has the
-    message types that carry data. `with_own` adds the two further columns of `Amounts`."""
+    message types that carry data. `with_own` adds the two further columns of `TrafficCounts`."""
     subnets = {subnet.name for subnet in graph.subnets}
     sums: dict[int, list[int]] = {}
     for count in counts:

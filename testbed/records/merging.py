@@ -80,7 +80,7 @@ def _concatenate_tables(old: pd.DataFrame, new: pd.DataFrame) -> pd.DataFrame:
 
 
 def _merge_health(runs: pd.DataFrame, old: Mapping[str, Any], new: Mapping[str, Any]) -> Document:
-    computed = {"ok", "reasons", "unexplained", "runs", "voided", *health.GATES}
+    computed = {"ok", "reasons", "unexplained", "runs", "voided", *health.LATENESS_CHECKS}
     notes = {
         name: old[name] + new[name] if name in old and name in new else value
         for name, value in {**old, **new}.items()

@@ -161,7 +161,7 @@ class RunTables:
         """Returns where the numbers come from: `emulated` (hosts) or `simulated`."""
         return str(self.manifest.get("evidence", "emulated"))
 
-    def healthy(self) -> pd.DataFrame:
+    def valid_runs(self) -> pd.DataFrame:
         """Returns the rows of `runs` that may be judged."""
         return self.runs[~self.runs["voided"].astype(bool)]
 

@@ -19,7 +19,7 @@ from testbed.errors import Notice, UsageError
 from testbed.evaluation.effects.axes import group_by
 from testbed.evaluation.expect import unequal_sides
 from testbed.evaluation.expect.remedy_text import format_settings
-from testbed.evaluation.rows.equal_terms import depends_on_stopping
+from testbed.evaluation.rows.measurement_checks import depends_on_stopping
 from testbed.evaluation.rows.row_settings import format_value
 from testbed.experiment import Experiment
 from testbed.experiment.cells import Cell
@@ -79,7 +79,7 @@ def check_claims(
         looks = count_looks(trials[0].cells)
         if (needed := count_needed_runs(bound, looks)) <= _count_fewest_runs(cells):
             continue
-        has_betting_test = bound.of_mean and not bound.baseline
+        has_betting_test = bound.applies_to_mean and not bound.baseline
         if looks > 1 or (trials[0].budget_s and has_betting_test):
             notices.append(
                 f"confirming {_name_bound(bound)} takes at least {needed:,} runs per "

@@ -69,7 +69,7 @@ def _does_simulation_stall(replicate: Replicate) -> bool:
     def simulate() -> bool:
         try:
             simulation = Simulation(network, registry.load(order.protocol), **arguments)
-            simulation.advance(order.first_ns + replicate.stop_ns - replicate.start_ns)
+            simulation.advance(order.first_multicast_ns + replicate.stop_ns - replicate.start_ns)
         except StandstillError:
             return True
         return False

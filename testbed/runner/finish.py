@@ -29,7 +29,7 @@ SummaryCallback = Callable[[Outcome], None]
 and plots are drawn."""
 
 
-def conclude(
+def evaluate_and_plot(
     run_dir: Path,
     engine: str = "",
     *,

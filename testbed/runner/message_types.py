@@ -13,7 +13,7 @@ from agents.api import Message
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.programs import catalog
 
-NEXT = 4096
+PROTOCOL_STRIDE = 4096
 """The distance between the numbers of two protocols. Those of programs' packets are smaller."""
 
 
@@ -28,7 +28,7 @@ def assign_numbers(experiment: Experiment, first: Sequence[str] = ()) -> dict[st
     for name in dict.fromkeys([*first, *classes]):
         for kind in classes[name]:
             before = owners.setdefault(kind, [])
-            found.setdefault(name, {})[kind] = kind + NEXT * len(before)
+            found.setdefault(name, {})[kind] = kind + PROTOCOL_STRIDE * len(before)
             before.append(name)
     return found
 

@@ -23,7 +23,7 @@ from testbed.spelling import MAX_NAMED
 from testbed.summary.conditions import network_line
 from testbed.summary.notes import Note, make_detail
 from testbed.verdicts import user_protocols
-from testbed.verdicts.selection import LEAST_RUNS
+from testbed.verdicts.selection import MIN_RUNS_PER_CELL
 
 
 def list_notes(
@@ -36,7 +36,7 @@ def list_notes(
     too_few_runs_notes, script = [], tables.manifest.get("script", {})
     if claim_files and script.get("only_loads"):
         too_few_runs_notes = [
-            f"only claims about load are tested; claims about latency need {LEAST_RUNS} "
+            f"only claims about load are tested; claims about latency need {MIN_RUNS_PER_CELL} "
             "multicasts at each size"
         ]
     asked_claim_files = [] if script and script.get("claims") is None else claim_files
@@ -198,7 +198,7 @@ def _describe_program_events(tables: RunTables) -> Iterator[str]:
     when."""
     events = program_runs.tabulate_program_events(tables)
     rows = cell_summary.summarize_cells(tables) if len(events) else []
-    for cell_name, row in zip(cell_summary.names(rows), rows, strict=True):
+    for cell_name, row in zip(cell_summary.make_row_labels(rows), rows, strict=True):
         for name, occurrences in events[events["cell"] == row["cell"]].groupby("name"):
             yield (
                 f"{cell_name}, {row['nodes']} nodes, loss {text_tables.format_loss(row)}: {name} "

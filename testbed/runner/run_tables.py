@@ -132,7 +132,7 @@ class RunTableBuffer:
     def add_load(
         self,
         replicates: Sequence[Replicate],
-        amounts: loads.Amounts,
+        amounts: loads.TrafficCounts,
         length_ns: float | npt.NDArray[np.int64] | None = None,
         last_interval: int = 0,
     ) -> None:
@@ -168,7 +168,7 @@ class RunTableBuffer:
         cell: Cell,
         replicates: Sequence[Replicate],
         samples: Sequence[tuple[int, Sequence[Count]]],
-        amounts: Sequence[loads.Amounts],
+        amounts: Sequence[loads.TrafficCounts],
     ) -> None:
         """Records the packet counts for one batch of an external program's runs.
 

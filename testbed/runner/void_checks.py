@@ -53,8 +53,10 @@ def make_run_table(
         rows.append(replace(run, reasons=reasons).row())
     runs = pd.DataFrame(rows)
     if is_simulated:
-        # `GATES` names the columns that measure lateness, which is 0 in a simulation.
-        return runs.assign(**dict.fromkeys(health.GATES, 0.0), voided=runs["reasons"] != "")
+        # `LATENESS_CHECKS` names the columns that measure lateness, which is 0 in a simulation.
+        return runs.assign(
+            **dict.fromkeys(health.LATENESS_CHECKS, 0.0), voided=runs["reasons"] != ""
+        )
     events_to_check = without_expected_lateness(
         events, runs, fault_windows or {}, unplugged_nodes or {}
     )

@@ -12,9 +12,9 @@ from enum import Enum, auto
 from testbed.evaluation.rows.row_settings import capitalize
 
 # These are the subjects of notes that are not about a column.
-GAPS = "gaps"
+MISSING_VALUES = "gaps"
 """The dashes that replace missing values in the rows whose runs missed hosts."""
-PARENTHESES = "parentheses"
+INSIGNIFICANT_RATIOS = "parentheses"
 """The ratios that are shown in parentheses, because the difference is not significant."""
 PARTIAL_COSTS = "partial"
 """The costs that are marked with an asterisk, because the protocol was still sending when the count

@@ -464,9 +464,11 @@ KNOWN_CORE_LOAD = (
     Assumption(
         "links before the core lose packets independently, and not all of them",
         lambda cell: (
-            cell.loses_only_at_receivers or (all(cell.reaching_core) and not cell.has_bursts)
+            cell.loses_only_at_receivers
+            or (all(cell.compute_core_fractions) and not cell.has_bursts)
         ),
         _describe_loss,
     ),
 )
-"""The formulas for two equal subnets give the core's load, with `Conditions.reaching_core`."""
+"""The formulas for two equal subnets give the core's load, with
+`Conditions.compute_core_fractions`."""

@@ -13,10 +13,10 @@ from testbed.verdicts import load_samples, size_tests
 from testbed.verdicts.assumptions import DATAGRAMS, LONG_HORIZON, Assumption
 from testbed.verdicts.relation import Relation
 from testbed.verdicts.rules import LEAST_SIZES, LEAST_SPAN, geometric_mean, pooled_ratio
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, SUPPORTED, Curve, Finding
 
-ALL = "all"
+WHOLE_CLAIM = "all"
 """Stands for the name of a part in a finding on the whole claim."""
 
 _SEVERAL_SIZES = Assumption(
@@ -164,7 +164,9 @@ class Claim:
         """Returns the experiments whose runs may decide a part: its own, or else the claim's."""
         return (part in self.parts and self.parts[part].experiments) or self.experiments
 
-    def outside(self, part: str, *arms: Arm, also: Sequence[Assumption] = ()) -> Finding | None:
+    def outside(
+        self, part: str, *arms: ComparableRuns, also: Sequence[Assumption] = ()
+    ) -> Finding | None:
         """Checks whether the arms are outside the assumptions of the claim, of the part, or in
         `also`. Returns a skipped finding that names the first unmet one; None if all hold.
         `DATAGRAMS` is always assumed. An assumption with `if_unfinished` counts only in cells with
@@ -191,8 +193,11 @@ class Claim:
         return None
 
     def split(
-        self, arms: Iterable[Arm], part: str = ALL, also: Sequence[Assumption] = ()
-    ) -> tuple[list[Arm], list[Finding]]:
+        self,
+        arms: Iterable[ComparableRuns],
+        part: str = WHOLE_CLAIM,
+        also: Sequence[Assumption] = (),
+    ) -> tuple[list[ComparableRuns], list[Finding]]:
         """Returns the arms that meet the part's assumptions, and a skipped finding for each other
         arm."""
         checked = [(arm, self.outside(part, arm, also=also)) for arm in arms]
@@ -200,9 +205,9 @@ class Claim:
 
     def each(
         self,
-        arms: Iterable[Arm],
-        assess: Callable[[Arm], Finding | Sequence[Finding]],
-        part: str = ALL,
+        arms: Iterable[ComparableRuns],
+        assess: Callable[[ComparableRuns], Finding | Sequence[Finding]],
+        part: str = WHOLE_CLAIM,
     ) -> list[Finding]:
         """Returns the findings of `assess` on each arm that meets the part's assumptions, followed
         by a skipped finding for each other arm."""
@@ -212,7 +217,7 @@ class Claim:
             findings += [result] if isinstance(result, Finding) else result
         return findings + outside
 
-    def finding(self, part: str, arm: Arm | None = None, **measured: Any) -> Finding:
+    def finding(self, part: str, arm: ComparableRuns | None = None, **measured: Any) -> Finding:
         """Returns a finding on one part, with the conditions of the arm. The keywords are fields of
         `Finding`.
 
@@ -241,12 +246,12 @@ class Claim:
             if frame.get("p_refute", 1) <= ALPHA and {"cell", "seed"} <= {*arm.rows}:
                 runs = arm.unfinished
                 frame["unfinished_runs"] = frozenset(zip(runs["cell"], runs["seed"], strict=True))
-            if not registered.check and (doubts := load_samples.list_doubts(arm.healthy)):
+            if not registered.check and (doubts := load_samples.list_doubts(arm.valid_runs)):
                 frame["doubts"] = (*frame.get("doubts", ()), *doubts)
             timed = LONG_HORIZON in (*self.requires, *registered.requires)
             if timed and "measured" in frame and (missed := len(arm.unfinished)):
                 left_out = (
-                    f"{missed} of {len(arm.healthy)} runs missed a node, so they have no "
+                    f"{missed} of {len(arm.valid_runs)} runs missed a node, so they have no "
                     "completion time"
                 )
                 frame["notes"] = (*frame.get("notes", ()), left_out)
@@ -266,7 +271,7 @@ class Claim:
     def compared(
         self,
         part: str,
-        arms: Sequence[Arm],
+        arms: Sequence[ComparableRuns],
         ratios: Mapping[str, Estimate],
         *,
         predicted: float = math.nan,
@@ -341,14 +346,14 @@ class Claim:
         """Returns a finding with this reason for each part that is not judged. Without parts,
         returns one finding for the whole claim."""
         findings = [self.finding(part, skipped=because) for part in parts or list(self.parts)[:1]]
-        return findings if parts else [replace(findings[0], part=ALL, plot="", margin=None)]
+        return findings if parts else [replace(findings[0], part=WHOLE_CLAIM, plot="", margin=None)]
 
     def not_run(self, *parts: str, because: str) -> list[Finding]:
         """Returns a blocked finding with this reason for each part that has no runs."""
         return [self.finding(part, blocks=(f"not run: {because}",)) for part in parts]
 
 
-def _make_arm_fields(arm: Arm) -> dict[str, Any]:
+def _make_arm_fields(arm: ComparableRuns) -> dict[str, Any]:
     """Returns the fields of a finding that describe its runs."""
     return {
         "conditions": {
@@ -367,12 +372,12 @@ def _make_arm_fields(arm: Arm) -> dict[str, Any]:
     }
 
 
-def _describe_measured_rounds(arm: Arm) -> str:
-    rows = load_samples.select_measured(arm.healthy)
+def _describe_measured_rounds(arm: ComparableRuns) -> str:
+    rows = load_samples.select_measured(arm.valid_runs)
     return f"{(rows['rounds'] * rows['runs']).sum():,.0f} rounds were measured in total"
 
 
-def _suggest_more_sizes(arm: Arm) -> str:
+def _suggest_more_sizes(arm: ComparableRuns) -> str:
     """Returns the remedy for too few sizes if `hosts_per_subnet` sets them; otherwise "". The usual
     remedy, `nodes`, does not work then."""
     sizes = arm.sizes
@@ -383,7 +388,7 @@ def _suggest_more_sizes(arm: Arm) -> str:
     return "add sizes: give more values of subnets, or give nodes in place of hosts_per_subnet"
 
 
-def _label_varied_parameters(arm: Arm) -> dict[str, Any]:
+def _label_varied_parameters(arm: ComparableRuns) -> dict[str, Any]:
     """Returns the topology's parameters in which the arm differs from others. A text value includes
     its name: `core = r1`."""
     named = {}
@@ -395,7 +400,7 @@ def _label_varied_parameters(arm: Arm) -> dict[str, Any]:
     return named
 
 
-def _find_run_length_settings(arm: Arm) -> dict[str, int]:
+def _find_run_length_settings(arm: ComparableRuns) -> dict[str, int]:
     """Returns the settings that give an arm more data, `repeats` or `rounds`, each with its largest
     value at any size."""
     if not arm.cells or arm.rows.empty:

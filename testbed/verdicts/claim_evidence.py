@@ -21,7 +21,7 @@ def rank_weakness(row: Verdict) -> int:
 def select_required(standing: Standing) -> list[Verdict]:
     """Returns the holding verdicts on the parts that a claim's title requires. Of each part, it
     keeps those with the strongest evidence."""
-    rows = [row for row in standing.held if row.part in standing.title_parts]
+    rows = [row for row in standing.held if row.part in standing.required_parts]
     strongest: dict[str, int] = {}
     for row in sorted(rows, key=rank_weakness):
         strongest.setdefault(row.part, rank_weakness(row))

@@ -10,7 +10,7 @@ requires; see `Claim.rests_on`. A model of the protocol cannot replace such runs
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from testbed.verdicts.claim import ALL, Claim
+from testbed.verdicts.claim import WHOLE_CLAIM, Claim
 from testbed.verdicts.verdict import (
     ALPHA,
     INCONCLUSIVE,
@@ -57,13 +57,13 @@ class Standing:
     """One of the constants above. It is printed after the claim's id: "C1 holds"."""
     status: int
     """The exit status if the user asked for this claim."""
-    deciding: Sequence[Verdict]
+    deciding_verdicts: Sequence[Verdict]
     """The verdicts among `rows` that determine the result."""
-    title_parts: Sequence[str]
+    required_parts: Sequence[str]
     """The parts that the claim's main statement requires."""
     missing: Sequence[str]
-    """The `title_parts` that were not tested, under some conditions or all."""
-    one_size: bool
+    """The `required_parts` that were not tested, under some conditions or all."""
+    needs_more_sizes: bool
     """Whether the main statement is about growth, but the runs had only one network size."""
 
     @property
@@ -83,7 +83,7 @@ class Standing:
     def failed(self) -> list[Verdict]:
         """The deciding verdicts that are refuted, then the inconclusive ones. Within each kind,
         the parts that the claim's title rests on come first."""
-        rows = sorted(self.deciding, key=lambda row: row.part not in self.title_parts)
+        rows = sorted(self.deciding_verdicts, key=lambda row: row.part not in self.required_parts)
         return [row for bad in (REFUTED, INCONCLUSIVE) for row in rows if row.verdict == bad]
 
     @property
@@ -98,20 +98,20 @@ class Standing:
     @property
     def held(self) -> list[Verdict]:
         """The deciding verdicts that hold. Checks are left out unless the title requires them."""
-        return _select_held(self.deciding, self.title_parts)
+        return _select_held(self.deciding_verdicts, self.required_parts)
 
 
 def decide_standing(claim: Claim | None, rows: Sequence[Verdict]) -> Standing:
     """Returns the overall result of a claim, from the verdicts on its parts."""
-    title_parts = _list_title_parts(claim, rows)
+    required_parts = _list_title_parts(claim, rows)
     outside = [row for row in rows if row.assumption and not lacks_sizes(claim, row)]
     deciding = [row for row in rows if _counts_for_standing(claim, row, bool(outside))]
-    held = _select_held(deciding, title_parts)
-    missing = [part for part in title_parts if not _is_judged(part, rows, deciding, outside)]
-    unmet = any(row.part in (ALL, *missing) for row in outside)
+    held = _select_held(deciding, required_parts)
+    missing = [part for part in required_parts if not _is_judged(part, rows, deciding, outside)]
+    unmet = any(row.part in (WHOLE_CLAIM, *missing) for row in outside)
     one_size = _needs_more_sizes(claim, rows, held, missing)
 
-    if failure := _classify_failure(deciding, title_parts, missing):
+    if failure := _classify_failure(deciding, required_parts, missing):
         word, status = failure
     elif not held:
         has_runs = any(row.assumption or row.runs for row in rows)
@@ -123,13 +123,13 @@ def decide_standing(claim: Claim | None, rows: Sequence[Verdict]) -> Standing:
         word, status = HOLDS if is_emulated else HOLDS_IN_SIMULATION, OK
     else:
         word, status = JUDGED_IN_PART, UNDECIDED if unmet else OK
-    return Standing(claim, rows, word, status, deciding, title_parts, missing, one_size)
+    return Standing(claim, rows, word, status, deciding, required_parts, missing, one_size)
 
 
-def _select_held(deciding: Sequence[Verdict], title_parts: Sequence[str]) -> list[Verdict]:
+def _select_held(deciding: Sequence[Verdict], required_parts: Sequence[str]) -> list[Verdict]:
     """Returns the verdicts that hold, without the checks on which the title does not rest."""
     held = [row for row in deciding if row.verdict in (SUPPORTED, VERIFIED)]
-    return [row for row in held if not row.check or row.part in title_parts]
+    return [row for row in held if not row.check or row.part in required_parts]
 
 
 def _needs_more_sizes(
@@ -144,13 +144,13 @@ def _needs_more_sizes(
 
 
 def _classify_failure(
-    deciding: Sequence[Verdict], title_parts: Sequence[str], missing: Sequence[str]
+    deciding: Sequence[Verdict], required_parts: Sequence[str], missing: Sequence[str]
 ) -> tuple[str, int] | None:
     """Returns the standing's word and exit status if a part is refuted or open; otherwise None."""
     refuted = {row.part for row in deciding if row.verdict == REFUTED}
     still_open = {row.part for row in deciding if row.verdict == INCONCLUSIVE}
     if refuted:
-        title_holds = not missing and (refuted | still_open).isdisjoint(title_parts)
+        title_holds = not missing and (refuted | still_open).isdisjoint(required_parts)
         return HOLDS_IN_PART if title_holds else IS_REFUTED, FAILED
     return (IS_OPEN, UNDECIDED) if still_open else None
 
@@ -206,7 +206,9 @@ def explain_standing(standing: Standing) -> list[str]:
     title's refuted or unjudged parts; [] if one of the title's parts has several verdicts."""
     if standing.word == IS_OPEN:
         return [] if standing.fails_a_check else [_describe_missing(standing.failed)]
-    rows = [row for row in standing.rows if row.part in standing.title_parts and not row.from_model]
+    rows = [
+        row for row in standing.rows if row.part in standing.required_parts and not row.from_model
+    ]
     if len({row.part for row in rows}) < len(rows):
         return []  # the sentences would need their conditions
     # Beside a refuted part, the sentence of any other would read like the cause.
@@ -264,7 +266,7 @@ def _is_judged(
 ) -> bool:
     """Whether a part has a verdict under all conditions that ran. A model's verdict counts only if
     the part has no row from runs."""
-    if any(row.part in (ALL, part) for row in outside):
+    if any(row.part in (WHOLE_CLAIM, part) for row in outside):
         return False
     needs_runs = any(row.part == part and not row.from_model for row in rows)
     return any(row.part == part and not (needs_runs and row.from_model) for row in deciding)

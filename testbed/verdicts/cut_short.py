@@ -6,12 +6,12 @@ verdict on it. Runs that died out are different: no limit would let them finish.
 
 import numpy as np
 
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 REMEDY = "raise horizon_rounds"
 
 
-def count_by_size(arm: Arm, column: str = "rounds_to_all") -> dict[int, int]:
+def count_by_size(arm: ComparableRuns, column: str = "rounds_to_all") -> dict[int, int]:
     """Returns the number of such runs that have no finite value in `column`, for each size that has
     any. The samples of a model have no time limit."""
     if "censored" not in arm.rows:
@@ -24,17 +24,17 @@ def count_by_size(arm: Arm, column: str = "rounds_to_all") -> dict[int, int]:
     return counts
 
 
-def describe_limit(arm: Arm, column: str = "rounds_to_all") -> str:
+def describe_limit(arm: ComparableRuns, column: str = "rounds_to_all") -> str:
     """Returns "horizon_rounds = 40", for the largest size with such runs; "" if there is none."""
     counts = count_by_size(arm, column)
     return f"horizon_rounds = {arm.cell(max(counts)).run.horizon_rounds}" if counts else ""
 
 
-def list_reasons(arm: Arm, column: str = "rounds_to_all") -> tuple[str, ...]:
+def list_reasons(arm: ComparableRuns, column: str = "rounds_to_all") -> tuple[str, ...]:
     """Returns a reason against using the means of `column` if it lacks such runs; otherwise ()."""
     if not (counts := count_by_size(arm, column)):
         return ()
     return (
-        f"{sum(counts.values())} of {len(arm.healthy)} runs of {arm.protocol} were stopped at "
+        f"{sum(counts.values())} of {len(arm.valid_runs)} runs of {arm.protocol} were stopped at "
         f"{describe_limit(arm, column)}, and a mean without them would be too low",
     )

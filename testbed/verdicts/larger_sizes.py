@@ -11,7 +11,7 @@ from dataclasses import replace
 from testbed.records.tables import RunTables
 from testbed.verdicts import size_series
 from testbed.verdicts.claim import Claim
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 
 EXPERIMENT, CONTINUES = "larger_sizes", "latency"
 PROTOCOLS = {"C1": "push", "C12": "topology_aware"}
@@ -26,7 +26,9 @@ def drop_larger_sizes(tables: Sequence[RunTables]) -> list[RunTables]:
     return [t for t in tables if t.manifest.get("experiment", {}).get("name") != EXPERIMENT]
 
 
-def select_series(claim: Claim, part: str, tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_series(
+    claim: Claim, part: str, tables: Sequence[RunTables], protocol: str
+) -> list[ComparableRuns]:
     """Returns a protocol's arms of single multicasts. They include the runs of the experiment
     `larger_sizes`, unless these break an assumption of the part, such as a long enough horizon."""
     usual = drop_larger_sizes(tables)
@@ -41,7 +43,7 @@ def select_series(claim: Claim, part: str, tables: Sequence[RunTables], protocol
     ]
 
 
-def must_rule_out_fourth_root(arm: Arm) -> bool:
+def must_rule_out_fourth_root(arm: ComparableRuns) -> bool:
     """Whether an arm includes the larger sizes, and spans enough to tell log N from N^(1/4)."""
     extended = EXPERIMENT in arm.rows and arm.rows[EXPERIMENT].any()
     return bool(extended) and max(arm.sizes) >= DECISIVE_SPAN * min(arm.sizes)

@@ -39,7 +39,7 @@ class Omission(NamedTuple):
     refute, but not support."""
     settings: tuple[tuple[str, int], ...] = ()
     """The settings with which to measure it again."""
-    needs_spread: bool = False
+    needs_per_multicast_count: bool = False
     """Whether only a count of packets per multicast includes it; see `suggest_metric`."""
 
 
@@ -64,15 +64,15 @@ _OMISSIONS = {
     "silent": Omission(
         f"all hosts stopped sending during the warm-up; {_OF_SPREAD}",
         blocks=True,
-        needs_spread=True,
+        needs_per_multicast_count=True,
     ),
     "first_copies": Omission(
         f"saturated runs miss the extra load from first copies or early rounds; {_OF_SPREAD}",
-        needs_spread=True,
+        needs_per_multicast_count=True,
     ),
     "no_packets": Omission(
         f"no packets crossed after all hosts had received the multicast; {_OF_SPREAD}",
-        needs_spread=True,
+        needs_per_multicast_count=True,
     ),
     "short": Omission(
         f"longer runs may have a different load; set rounds to {LONG_RUN_ROUNDS} or more",
@@ -213,18 +213,18 @@ def suggest_settings(tables: RunTables, cell: int, rows: pd.DataFrame) -> dict[s
 
 def suggest_metric(rows: pd.DataFrame, metric: str) -> str:
     """Returns the metric of the experiment latency that includes what saturated runs miss of this
-    load; "" if no omission has `needs_spread`, or `metric` is not the load of a core, link or
-    router. The rows come from `mark_metric_omissions`."""
+    load; "" if no omission has `needs_per_multicast_count`, or `metric` is not the load of a core,
+    link or router. The rows come from `mark_metric_omissions`."""
     load = _find_load(metric)
     return load.per_multicast if load and misses_spread(rows) else ""
 
 
 def misses_spread(rows: pd.DataFrame) -> bool:
     """Returns whether the load in these rows may lack packets of the multicast's spread."""
-    return any(omission.needs_spread for omission in list_omissions(rows))
+    return any(omission.needs_per_multicast_count for omission in list_omissions(rows))
 
 
-def has_doubted_load(tables: RunTables) -> bool:
+def has_unreliable_load(tables: RunTables) -> bool:
     """Returns whether the measured load of some saturated cell may be biased or incomplete."""
     return any(list_omissions(rows) for _, rows in annotate_batches(tables).groupby("cell"))
 

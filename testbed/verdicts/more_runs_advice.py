@@ -9,7 +9,7 @@ MAX_FACTOR = 20
 """An estimate of more than so many times the runs may come from a value near a bound."""
 UNKNOWN_FACTOR = 3
 """The advice if the runs that would decide cannot be estimated."""
-RESERVE = 2
+RUN_SAFETY_FACTOR = 2
 """The estimated runs decide only every second time, so the advice is for so many times as many."""
 
 
@@ -26,7 +26,7 @@ def choose_factor(
     """
     if not more or interval is None or margin is None:
         return UNKNOWN_FACTOR
-    estimate = RESERVE * (1 + more / runs)
+    estimate = RUN_SAFETY_FACTOR * (1 + more / runs)
     if more <= MAX_FACTOR * runs:
         return estimate
     width = margin.high - margin.low

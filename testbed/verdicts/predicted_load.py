@@ -14,7 +14,7 @@ from testbed.analysis.theory.topology_aware_crossings import topology_aware_cros
 from testbed.analysis.theory.uniform_crossings import uniform_crossings
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import load_samples
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from topologies.model.core_setting import suggest_core
 
 LAWS = {"push": UNIFORM, "topology_aware": NESTED}
@@ -76,7 +76,7 @@ def predicted_load(cell: Conditions) -> ExpectedLoad | None:
     return network_load(cell.graph, law, fan_out, cell.counting_returns)
 
 
-def predict_core_load_by_size(arm: Arm, law: str) -> dict[int, float]:
+def predict_core_load_by_size(arm: ComparableRuns, law: str) -> dict[int, float]:
     """Returns the predicted packets a round through the core, by size, if all hosts choose targets
     by `law` ("uniform" or "nested"), whatever the arm's protocol does. It assumes two equal subnets
     for an arm without cells, and a fan-out of 1 for an arm without a fan-out."""
@@ -102,14 +102,14 @@ def fit_predicted_exponent(predicted: Mapping[int, float]) -> float:
     return round(estimates.exponent([*predicted], exact).value, 9) + 0.0  # never -0
 
 
-def predicted_growth(arm: Arm, law: str) -> Growth:
+def predicted_growth(arm: ComparableRuns, law: str) -> Growth:
     """Returns how the predicted load of the core grows with the arm's sizes."""
     return Growth(
         {n: Estimate(load, 0.0) for n, load in predict_core_load_by_size(arm, law).items()}
     )
 
 
-def measured_growth(arm: Arm) -> Growth:
+def measured_growth(arm: ComparableRuns) -> Growth:
     """Returns how the counted load of the core grows with the arm's sizes. Call it only if
     `list_blocks` finds nothing."""
     return Growth({n: arm.core_load(n) for n in arm.sizes})
@@ -125,15 +125,15 @@ def describe_core_load(growth: Growth) -> str:
     return growth.describe("the core load") + f" ({loads})"
 
 
-def estimate_ratio_to_prediction(arm: Arm, predicted: Mapping[int, float]) -> Estimate:
+def estimate_ratio_to_prediction(arm: ComparableRuns, predicted: Mapping[int, float]) -> Estimate:
     """Returns the ratio of the counted packets through the core to the predicted ones, for all
     sizes together."""
-    rows = load_samples.select_measured(arm.healthy)
+    rows = load_samples.select_measured(arm.valid_runs)
     expected = rows["rounds"] * rows["runs"] * rows["nodes"].map(predicted)
     return load_samples.estimate_rate(rows, rows["core_packets"], expected)
 
 
-def list_blocks(arm: Arm, predicted: Mapping[int, float]) -> tuple[str, ...]:
+def list_blocks(arm: ComparableRuns, predicted: Mapping[int, float]) -> tuple[str, ...]:
     """Returns the reasons against any verdict on the load of the core."""
     if reasons := arm.blocks(least=1):
         return reasons

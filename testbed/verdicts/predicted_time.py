@@ -16,7 +16,7 @@ from testbed.analysis.theory.target_laws import NESTED, UNIFORM
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import larger_sizes, rules, user_protocols
 from testbed.verdicts.predicted_load import LAWS, LECTURES_NETWORK
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.size_series import list_size_blocks
 
 MODELLED = (
@@ -38,7 +38,7 @@ MODELLED = (
 RANDOM_SOURCES_REMEDY = 'give measure_spread source="random"'
 
 
-def reference_time(arm: Arm, nodes: int, law: str) -> Estimate:
+def reference_time(arm: ComparableRuns, nodes: int, law: str) -> Estimate:
     """Returns the mean rounds until all hosts have the multicast in the reference simulation of the
     arm's network; nan if an epidemic does not finish."""
     if _can_use_two_subnet_reference(arm, law):
@@ -52,7 +52,7 @@ def reference_time(arm: Arm, nodes: int, law: str) -> Estimate:
     return estimates.mean(times) if np.isfinite(times).all() else Estimate(math.nan, math.nan)
 
 
-def list_sources(arm: Arm, nodes: int) -> tuple[int, ...]:
+def list_sources(arm: ComparableRuns, nodes: int) -> tuple[int, ...]:
     """Returns the source host of each valid run of one size, sorted; () if no script chose the
     sources. Randomly drawn sources among them are replaced by evenly spaced hosts."""
     if "chosen_source" not in arm.rows:
@@ -65,35 +65,35 @@ def list_sources(arm: Arm, nodes: int) -> tuple[int, ...]:
     return tuple(sorted(map(int, [*sources[~is_drawn], *spaced])))
 
 
-def has_fixed_source(arm: Arm) -> bool:
+def has_fixed_source(arm: ComparableRuns) -> bool:
     """Returns whether most runs of some size began at one host."""
     by_size = filter(None, (list_sources(arm, nodes) for nodes in arm.sizes))
     return any(2 * max(Counter(sources).values()) > len(sources) for sources in by_size)
 
 
-def median_round_s(arm: Arm, nodes: int) -> float:
+def median_round_s(arm: ComparableRuns, nodes: int) -> float:
     """Returns the median round length of an arm's runs with this number of nodes."""
     return float(arm.rows.loc[arm.rows["nodes"] == nodes, "round_s"].median())
 
 
-def reference_exponent(arm: Arm, law: str) -> float:
+def reference_exponent(arm: ComparableRuns, law: str) -> float:
     """The log-log slope of `reference_time` over two sizes or more."""
     return estimates.exponent(arm.sizes, [reference_time(arm, n, law) for n in arm.sizes]).value
 
 
-def _can_use_two_subnet_reference(arm: Arm, law: str) -> bool:
+def _can_use_two_subnet_reference(arm: ComparableRuns, law: str) -> bool:
     """Whether the arm's times should match the times of two equal subnets without delay."""
     shape = law == UNIFORM or arm.meets(*LECTURES_NETWORK)
     return shape and arm.meets(*assume.LOSS_RATIO_ONLY)
 
 
-def _estimate_time_on_two_subnets(arm: Arm, nodes: int, law: str) -> Estimate:
+def _estimate_time_on_two_subnets(arm: ComparableRuns, nodes: int, law: str) -> Estimate:
     stated = {**user_protocols.fill_push_defaults(arm).conditions, "subnets": 2}
     drawn = rules.reference_sample(nodes, stated, topology_aware=law == NESTED)
     return estimates.mean(drawn.rounds_to_all)
 
 
-def report_time_growth(arm: Arm, law: str) -> dict[str, Any]:
+def report_time_growth(arm: ComparableRuns, law: str) -> dict[str, Any]:
     """Returns the fields of a finding on whether the time is O(log N), by
     `rules.assess_log_growth`.
 
@@ -141,7 +141,7 @@ def report_time_growth(arm: Arm, law: str) -> dict[str, Any]:
     return fields
 
 
-def _find_starved_group(arm: Arm) -> str:
+def _find_starved_group(arm: ComparableRuns) -> str:
     """Describes the group whose wait for the multicast grows faster than sqrt N under
     topology-aware choice of targets; "" if there is none.
 
@@ -162,7 +162,7 @@ def _find_starved_group(arm: Arm) -> str:
     )
 
 
-def _begins_in_starved_group(arm: Arm) -> bool:
+def _begins_in_starved_group(arm: ComparableRuns) -> bool:
     """Returns whether most runs of the largest size began in a group as large as the one that waits
     longest for a datagram from outside."""
     nodes = arm.sizes[-1]
@@ -172,7 +172,7 @@ def _begins_in_starved_group(arm: Arm) -> bool:
 
 
 def _report_growth_with_starved_group(
-    arm: Arm, grown: rules.LogGrowth, predicted: float, usual: float, cause: str
+    arm: ComparableRuns, grown: rules.LogGrowth, predicted: float, usual: float, cause: str
 ) -> dict[str, Any]:
     """Returns the fields of a finding on the time, for a network with a group that rarely gets a
     datagram from outside. The lecture's protocol is not O(log N) there, and is refuted if its

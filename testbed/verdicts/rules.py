@@ -20,7 +20,7 @@ from testbed.experiment.expect import growth_laws
 from testbed.simulator.oracles import reference
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import cut_short, infection_curves, log_law, size_tests
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 COMPLETE = size_tests.COMPLETE
 """More than this share of the runs must reach every node, at each size."""
@@ -104,7 +104,7 @@ def tabulate_by_size(means: Mapping[int, estimates.Estimate]) -> tuple[Mapping[s
 
 
 def assess_log_growth(
-    arm: Arm,
+    arm: ComparableRuns,
     column: str = "rounds_to_all",
     higher_by: float = 0.0,
     *,
@@ -170,7 +170,7 @@ def assess_log_growth(
     )
 
 
-def _sample_finished_runs(arm: Arm, column: str, nodes: int) -> Floats:
+def _sample_finished_runs(arm: ComparableRuns, column: str, nodes: int) -> Floats:
     """Returns the finite values of a column at one size. Runs that shared a start of a program are
     averaged into one sample."""
     values = arm.values(column, nodes)
@@ -180,7 +180,7 @@ def _sample_finished_runs(arm: Arm, column: str, nodes: int) -> Floats:
     return values[is_finite]
 
 
-def _explain_unproven_reach(arm: Arm, column: str, reach: size_tests.Reach) -> list[str]:
+def _explain_unproven_reach(arm: ComparableRuns, column: str, reach: size_tests.Reach) -> list[str]:
     """Returns a reason against support if too few runs of some size reached every host. The
     finished runs of such a size are its fastest, so their mean would hide growth."""
     if not reach.unproven:
@@ -191,7 +191,7 @@ def _explain_unproven_reach(arm: Arm, column: str, reach: size_tests.Reach) -> l
     return [f"only {finished} of {total} runs with {nodes:,} hosts reached {goal}"]
 
 
-def _list_small_group_blocks(arm: Arm, exponent: estimates.Estimate | None) -> list[str]:
+def _list_small_group_blocks(arm: ComparableRuns, exponent: estimates.Estimate | None) -> list[str]:
     """Returns a reason against any verdict if too small a group may explain a high exponent."""
     least = LEAST_GROUP * max(2, arm.conditions.get("fan_out") or 0)
     if exponent and exponent.value > EXPONENT_REFUTES and (smallest := min(arm.sizes)) < least:
@@ -223,7 +223,7 @@ def reference_runs(nodes: int) -> int:
     return int(np.clip(100_000 // nodes, 200, 1000))
 
 
-def has_reference(arm: Arm) -> bool:
+def has_reference(arm: ComparableRuns) -> bool:
     """Whether the independent reference simulation models an arm: uniform or topology-aware push
     with unsynchronised timers that never stops, and has no fault and no impairment but uniform
     loss. Topology-aware push also needs equal subnets."""
@@ -239,13 +239,13 @@ def has_reference(arm: Arm) -> bool:
     return modelled and arm.protocol == "push"
 
 
-def estimate_column_mean(arm: Arm, column: str, nodes: int) -> estimates.Estimate:
+def estimate_column_mean(arm: ComparableRuns, column: str, nodes: int) -> estimates.Estimate:
     """Returns the mean of a column over the runs of a size; nan for fewer than two."""
     values = arm.values(column, nodes)
     return estimates.mean(values) if len(values) > 1 else estimates.Estimate(math.nan, math.nan)
 
 
-def mean_time(arm: Arm, nodes: int) -> estimates.Estimate:
+def mean_time(arm: ComparableRuns, nodes: int) -> estimates.Estimate:
     """The mean time until a multicast has reached every node; infinite if a run left one out, and
     nan for fewer than two runs."""
     return estimate_column_mean(arm, "rounds_to_all", nodes)
@@ -324,7 +324,7 @@ def pooled_ratio(ratios: Sequence[estimates.Estimate]) -> estimates.Estimate:
 
 
 def compute_oracle_ratios(
-    arm: Arm, column: str, oracle: Callable[[int], estimates.Estimate]
+    arm: ComparableRuns, column: str, oracle: Callable[[int], estimates.Estimate]
 ) -> dict[int, estimates.Estimate]:
     """Returns the ratio of a column's measured mean to the prediction `oracle(size)`, for each size
     in which at least two runs finished and the mean is above 0."""

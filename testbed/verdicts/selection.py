@@ -19,7 +19,11 @@ from numpy.typing import NDArray
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions, faults
-from testbed.analysis.queries.conditions import WINDOW, Conditions, find_differences
+from testbed.analysis.queries.conditions import (
+    OBSERVATION_TIME_SETTINGS,
+    Conditions,
+    find_differences,
+)
 from testbed.analysis.queries.run_counts import count_runs
 from testbed.analysis.queries.spread import compute_infection_curves
 from testbed.analysis.stats import estimates
@@ -47,16 +51,16 @@ CONDITIONS = (
 )
 """The conditions on which a prediction depends, besides the size."""
 
-LEAST_RUNS = 10
+MIN_RUNS_PER_CELL = 10
 """The fewest runs for a cell. With fewer, its standard deviation is too uncertain."""
 
 
 @dataclass(frozen=True)
-class Arm:
+class ComparableRuns:
     """The runs of one protocol under one set of conditions, across all network sizes.
 
-    The name comes from controlled trials, where an arm is the group that gets one treatment. For
-    example, all runs of push with 10% loss on 16 to 256 hosts form one arm.
+    The code calls these runs an *arm*, as in controlled trials, where an arm is the group that gets
+    one treatment. For example, all runs of push with 10% loss on 16 to 256 hosts form one arm.
     """
 
     protocol: str
@@ -84,7 +88,7 @@ class Arm:
         """Returns the conditions of one size."""
         return next(cell for cell in self.cells if cell.nodes == nodes)
 
-    def at_size(self, nodes: int) -> Arm:
+    def at_size(self, nodes: int) -> ComparableRuns:
         """Returns the arm with only the rows of one size."""
         cells = tuple(cell for cell in self.cells if cell.nodes == nodes)
         return replace(self, rows=self.rows[self.rows["nodes"] == nodes], cells=cells)
@@ -99,7 +103,7 @@ class Arm:
     @property
     def unfinished(self) -> pd.DataFrame:
         """The valid rows of runs that ended before every node had received every multicast."""
-        rows = self.healthy
+        rows = self.valid_runs
         missed = np.zeros(len(rows), bool)
         if "rounds_to_all" in rows:
             missed |= np.isinf(rows["rounds_to_all"].to_numpy(float))
@@ -122,7 +126,7 @@ class Arm:
         return cells
 
     @property
-    def healthy(self) -> pd.DataFrame:
+    def valid_runs(self) -> pd.DataFrame:
         """The valid rows, which are those of runs that are not void."""
         voided = self.rows["voided"].to_numpy(bool)
         return self.rows[~voided] if voided.any() else self.rows.copy(deep=False)
@@ -162,10 +166,12 @@ class Arm:
     def core_load(self, nodes: int | None = None) -> estimates.Estimate:
         """Returns the packets through the core in a round of one multicast, at one size or over
         all."""
-        rows = self.healthy if nodes is None else self.healthy[self.healthy["nodes"] == nodes]
+        rows = (
+            self.valid_runs if nodes is None else self.valid_runs[self.valid_runs["nodes"] == nodes]
+        )
         return load_samples.estimate_core_rate(rows)
 
-    def matches(self, other: Arm, but: Collection[str] = ()) -> bool:
+    def matches(self, other: ComparableRuns, but: Collection[str] = ()) -> bool:
         """Whether the two arms differ only in the protocol, its own options, and the sizes. `but`
         names settings of `[run]`, or "network", that may also differ."""
         shared = self.options.keys() & other.options.keys()
@@ -176,7 +182,7 @@ class Arm:
         free = {*_list_free_settings(self, other), *but}
         return alike and same and _are_one_series(self.cells, other.cells, free)
 
-    def blocks(self, least: int = LEAST_RUNS) -> tuple[str, ...]:
+    def blocks(self, least: int = MIN_RUNS_PER_CELL) -> tuple[str, ...]:
         """Returns the reasons against any verdict on the arm, such as too many voided runs, or
         fewer than `least` healthy runs of a size."""
         reasons = list(dict.fromkeys(text for text in self.rows["unhealthy"] if text))
@@ -194,23 +200,25 @@ class Arm:
         return (*reasons, *load_samples.list_blocks(self.rows))
 
 
-def _list_free_settings(*arms: Arm) -> set[str]:
+def _list_free_settings(*arms: ComparableRuns) -> set[str]:
     """Returns the names of the settings in which two arms may differ and still match in
-    `Arm.matches`. These are all but `network`, a script's label, and the settings of `[run]` that
-    change the course of a run."""
+    `ComparableRuns.matches`. These are all but `network`, a script's label, and the settings of
+    `[run]` that change the course of a run."""
     cells = [cell for arm in arms for cell in arm.cells]
-    run = {each.name for each in fields(RunSettings)} - {*WINDOW}
+    run = {each.name for each in fields(RunSettings)} - {*OBSERVATION_TIME_SETTINGS}
     if hold(INSTANT, cells):  # times are compared in rounds
         run.remove("round_s")
     labels = {"label" for cell in cells if cell.label is not None}
     return {name for cell in cells for name in cell.settings} - {*run, *labels, "network"}
 
 
-def group_comparable_arms(arms: Sequence[Arm], but: Collection[str]) -> list[list[Arm]]:
+def group_comparable_arms(
+    arms: Sequence[ComparableRuns], but: Collection[str]
+) -> list[list[ComparableRuns]]:
     """Groups the arms that differ only in the settings `but`, in their sizes, and in how long their
     runs were observed."""
-    free = (*but, *WINDOW)
-    groups: list[list[Arm]] = []
+    free = (*but, *OBSERVATION_TIME_SETTINGS)
+    groups: list[list[ComparableRuns]] = []
     for arm in arms:
         for group in groups:
             first = group[0]
@@ -232,16 +240,16 @@ def _describe_void_reason(cell: pd.DataFrame) -> str:
     )
 
 
-Select = Callable[[Sequence[RunTables], str], list[Arm]]
+Select = Callable[[Sequence[RunTables], str], list[ComparableRuns]]
 
 
 def cached_arms(select: Select) -> Select:
     """Caches the arms of a protocol in a single run directory, because a dozen claims and plots ask
     for them. Each caller gets rows to which it may add columns."""
-    by_tables: WeakKeyDictionary[RunTables, dict[str, list[Arm]]] = WeakKeyDictionary()
+    by_tables: WeakKeyDictionary[RunTables, dict[str, list[ComparableRuns]]] = WeakKeyDictionary()
 
     @wraps(select)
-    def select_cached(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    def select_cached(tables: Sequence[RunTables], protocol: str) -> list[ComparableRuns]:
         cache = by_tables.setdefault(tables[0], {}) if len(tables) == 1 else {}
         if protocol not in cache:
             cache[protocol] = select(tables, protocol)
@@ -254,7 +262,7 @@ def cached_arms(select: Select) -> Select:
 
 
 @cached_arms
-def select_dissemination_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_dissemination_arms(tables: Sequence[RunTables], protocol: str) -> list[ComparableRuns]:
     """Returns a protocol's arms that are not streams, and whose `sources` is not "all". There is a
     row for each run, with its metrics and its infection curve."""
     frames = [
@@ -275,7 +283,7 @@ def _tabulate_runs(tables: RunTables) -> pd.DataFrame:
     return arm_rows(rows, tables, 0)
 
 
-def select_saturated_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_saturated_arms(tables: Sequence[RunTables], protocol: str) -> list[ComparableRuns]:
     """Returns a protocol's arms in which every node spreads the multicast. There is a row for each
     part of a batch, with the metrics of batches."""
     return group_into_arms(
@@ -283,7 +291,7 @@ def select_saturated_arms(tables: Sequence[RunTables], protocol: str) -> list[Ar
     )
 
 
-def select_spreading_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_spreading_arms(tables: Sequence[RunTables], protocol: str) -> list[ComparableRuns]:
     """Returns a protocol's arms that are not streams, and whose `sources` is not "all". There is a
     row for each part of a batch, with the packets that the core forwarded."""
     return group_into_arms(
@@ -327,7 +335,7 @@ def arm_rows(frame: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame
     )
 
 
-def group_into_arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[Arm]:
+def group_into_arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[ComparableRuns]:
     """Groups a protocol's rows by their conditions into arms. The frames come from `arm_rows`."""
     chosen = [f[f["protocol"] == protocol] for f in frames]
     chosen = [f for f in chosen if len(f)]
@@ -336,7 +344,7 @@ def group_into_arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[Arm]:
     rows = pd.concat(chosen, ignore_index=True)
     keys = [*CONDITIONS, "options", "parameters"]
     selected = [
-        Arm(
+        ComparableRuns(
             protocol,
             _name_conditions(key),
             series,
@@ -396,7 +404,7 @@ def _are_one_series(
     )
 
 
-def _add_distinguishing_settings(arms: list[Arm]) -> list[Arm]:
+def _add_distinguishing_settings(arms: list[ComparableRuns]) -> list[ComparableRuns]:
     """Returns the arms with `varied_parameters` filled in. If two arms would look equal, the
     settings in which they differ are added to the `conditions` of all arms."""
     firsts = [arm.cells[0] for arm in arms]
@@ -420,14 +428,14 @@ def _add_distinguishing_settings(arms: list[Arm]) -> list[Arm]:
     ]
 
 
-def _find_varied_parameters(arm: Arm, arms: Sequence[Arm]) -> tuple[str, ...]:
+def _find_varied_parameters(arm: ComparableRuns, arms: Sequence[ComparableRuns]) -> tuple[str, ...]:
     topology = arm.conditions["topology"]
     others = [each.parameters for each in arms if each.conditions["topology"] == topology]
     own = arm.parameters.items()
     return tuple(name for name, value in own if any(o.get(name) != value for o in others))
 
 
-def _summarize_setting(arm: Arm, name: str) -> Any:
+def _summarize_setting(arm: ComparableRuns, name: str) -> Any:
     """Returns a setting's value for the name of an arm. If it is a text or changes with the size,
     the result is a text with the setting's name and all its values."""
     values = list(dict.fromkeys(cell.settings.get(name) for cell in arm.cells))

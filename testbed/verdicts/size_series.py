@@ -13,15 +13,15 @@ from testbed.verdicts import assumptions as assume
 from testbed.verdicts import rules, selection
 from testbed.verdicts.claim import Claim
 from testbed.verdicts.predicted_load import LECTURES_NETWORK
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 from topologies.parameters.setting_names import impairs_level
 
 
-def join_size_series(arms: Sequence[Arm]) -> list[Arm]:
+def join_size_series(arms: Sequence[ComparableRuns]) -> list[ComparableRuns]:
     """Joins the arms that are one network at different sizes. They differ in their number of
     subnets, or in a parameter that sets the size, such as `hosts_per_subnet`."""
-    series: list[list[Arm]] = []
+    series: list[list[ComparableRuns]] = []
     for arm in arms:
         free = {"round_s", *_find_sizing_parameters(arm, arms)}
         for members in series:
@@ -33,7 +33,7 @@ def join_size_series(arms: Sequence[Arm]) -> list[Arm]:
     return [_merge_arms(members) if members[1:] else members[0] for members in series]
 
 
-def _find_sizing_parameters(arm: Arm, arms: Sequence[Arm]) -> set[str]:
+def _find_sizing_parameters(arm: ComparableRuns, arms: Sequence[ComparableRuns]) -> set[str]:
     """Returns the parameters of a topology that have another value at each size, as names of
     settings."""
     own, names = arm.cells[0], set()
@@ -46,13 +46,13 @@ def _find_sizing_parameters(arm: Arm, arms: Sequence[Arm]) -> set[str]:
     return names
 
 
-def _continues_series(arm: Arm, other: Arm, free: set[str]) -> bool:
+def _continues_series(arm: ComparableRuns, other: ComparableRuns, free: set[str]) -> bool:
     return {*arm.sizes}.isdisjoint(other.sizes) and len(
         selection.group_comparable_arms([arm, other], free)
     ) == 1
 
 
-def _merge_arms(arms: Sequence[Arm]) -> Arm:
+def _merge_arms(arms: Sequence[ComparableRuns]) -> ComparableRuns:
     """Returns one arm with the rows of all these arms. A condition or parameter in which they
     differ is None."""
     conditions, parameters = (
@@ -71,7 +71,9 @@ def _merge_arms(arms: Sequence[Arm]) -> Arm:
     )
 
 
-def list_size_blocks(arm: Arm, span: int = 1, sizes: int = rules.LEAST_SIZES) -> tuple[str, ...]:
+def list_size_blocks(
+    arm: ComparableRuns, span: int = 1, sizes: int = rules.LEAST_SIZES
+) -> tuple[str, ...]:
     """Returns a reason against a verdict on growth if the arm has fewer than `sizes` sizes, or its
     largest is below `span` times its smallest; otherwise ()."""
     if len(arm.sizes) >= sizes and max(arm.sizes) >= span * min(arm.sizes):
@@ -91,18 +93,20 @@ def extend_sizes(sizes: Sequence[int]) -> list[int]:
     return enough
 
 
-def is_registered_series(arm: Arm) -> bool:
+def is_registered_series(arm: ComparableRuns) -> bool:
     """Whether an arm has several sizes, all on the shipped `two_subnets` with equal subnets. Only
     then do C11 and C12 require a minimum number of sizes to judge a constant."""
     return len(arm.sizes) > 1 and _is_on_shipped_two_subnets(arm)
 
 
-def _is_on_shipped_two_subnets(arm: Arm) -> bool:
+def _is_on_shipped_two_subnets(arm: ComparableRuns) -> bool:
     shipped = all(cell.topology == "two_subnets" and not cell.network for cell in arm.cells)
     return shipped and arm.meets(*LECTURES_NETWORK)
 
 
-def report_too_few_sizes(claim: Claim, part: str, arm: Arm, span: int = 1) -> Finding | None:
+def report_too_few_sizes(
+    claim: Claim, part: str, arm: ComparableRuns, span: int = 1
+) -> Finding | None:
     """Returns None if the arm has enough sizes to show growth. Otherwise returns a finding that is
     blocked on the shipped `two_subnets`, and skipped on other networks, which may have no further
     sizes. `span` is the required ratio of the largest size to the smallest."""
@@ -120,7 +124,7 @@ def report_too_few_sizes(claim: Claim, part: str, arm: Arm, span: int = 1) -> Fi
 
 
 def report_unmet_assumption(
-    claim: Claim, part: str, arm: Arm, assumed: str, instead: str
+    claim: Claim, part: str, arm: ComparableRuns, assumed: str, instead: str
 ) -> Finding:
     """Returns a skipped finding with the reason "it assumes that `assumed` (here: `instead`)". If
     the arm breaks one of the claim's own assumptions, the reason names that one."""

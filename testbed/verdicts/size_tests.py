@@ -13,7 +13,7 @@ from testbed.analysis.stats.clustered import estimate_share, pool_shares
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
 from testbed.analysis.stats.growth_classes import LEVEL, MISFIT_ALPHA
 from testbed.verdicts import cut_short
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 COMPLETE = 0.95
 """More than this share of the runs must reach every node. One in twenty may fail for reasons
@@ -46,12 +46,12 @@ def apply_size_tests(
     return checked
 
 
-def report_deliveries(arm: Arm) -> dict[str, Any]:
+def report_deliveries(arm: ComparableRuns) -> dict[str, Any]:
     """Returns the fields of a finding on the delivery ratio of an arm's streams. Each size needs
     two runs or more."""
     return {
         "predicted": 1.0,
-        "measured": estimates.mean(arm.healthy["delivery_ratio"]),
+        "measured": estimates.mean(arm.valid_runs["delivery_ratio"]),
         "each_size": {f"N={n}": estimates.mean(arm.values("delivery_ratio", n)) for n in arm.sizes},
         "unit": "delivery ratio",
     }
@@ -72,7 +72,7 @@ class Reach:
     """The time limit, if it ended runs that were still spreading."""
 
     @classmethod
-    def from_arm(cls, arm: Arm, column: str = "rounds_to_all") -> Reach:
+    def from_arm(cls, arm: ComparableRuns, column: str = "rounds_to_all") -> Reach:
         """Counts by size the runs of an arm that have a finite time in `column`."""
         shares = {}
         for nodes in arm.sizes:

@@ -14,7 +14,7 @@ from testbed.records.fidelity.health import MAX_VOIDED_SHARE
 from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import rules
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 
 USUAL = {"fan_out": 2, "replacement": True, "retention": "forever"}
 """The options with which the lecture's push runs. A protocol of one's own need not have them."""
@@ -62,7 +62,7 @@ def list_failure_doubts(tables: Sequence[RunTables], protocol: str) -> tuple[str
     return ()
 
 
-def fill_push_defaults(arm: Arm) -> Arm:
+def fill_push_defaults(arm: ComparableRuns) -> ComparableRuns:
     """Returns the arm, with the value of the lecture's push for each option that its protocol
     lacks."""
     stated = {name: value for name, value in arm.conditions.items() if value is not None}
@@ -71,7 +71,7 @@ def fill_push_defaults(arm: Arm) -> Arm:
 
 def describe_against_push(
     tables: Sequence[RunTables],
-    name_arms: Callable[[Sequence[Arm]], Sequence[str]] | None = None,
+    name_arms: Callable[[Sequence[ComparableRuns]], Sequence[str]] | None = None,
     max_variants: float = math.inf,
 ) -> Iterator[str]:
     """Yields a sentence on each variant of the user's protocols, in the order of the cells: whether
@@ -87,13 +87,13 @@ def describe_against_push(
         names = name_arms(arms) if name_arms else [protocol] * len(arms)
         for arm, name in zip(map(fill_push_defaults, arms), names, strict=True):
             usual = arm.meets(assume.FREE_TIMING, assume.NO_FAULTS, assume.CONNECTED)
-            if usual and len(arm.healthy):
+            if usual and len(arm.valid_runs):
                 is_added = arm.conditions["evidence"] != arms[0].conditions["evidence"]
                 where = f"in simulation, up to {max(arm.sizes):,} hosts, " if is_added else ""
                 yield where + _describe_arm_against_push(arm, name)
 
 
-def _describe_arm_against_push(arm: Arm, name: str) -> str:
+def _describe_arm_against_push(arm: ComparableRuns, name: str) -> str:
     times = [time for nodes in arm.sizes for time in arm.values("rounds_to_all", nodes)]
     missed = int(np.isinf(times).sum())
     if missed and not assume.hold([assume.LONG_HORIZON], arm.unfinished_cells):

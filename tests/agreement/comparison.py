@@ -80,7 +80,7 @@ def simulated(name: str) -> dict[Figure, pd.Series[float]]:
 
 
 def _values(name: str, tables: RunTables) -> dict[Figure, pd.Series[float]]:
-    runs = tables.healthy()["run"]
+    runs = tables.valid_runs()["run"]
     return {each: each.of_runs(tables).reindex(runs, fill_value=0) for each in ROWS[name].by_hand}
 
 

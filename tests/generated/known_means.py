@@ -151,7 +151,7 @@ def measure_coverage(case: Case, pool: RunTables, trials: int, rng: np.random.Ge
     for _ in range(trials):
         sample = rng.choice(values, case.runs)
         row = {"nodes": case.settings["nodes"], case.metric: cell_summary.summarize_values(sample)}
-        entry = intervals.fit_interval(case.metric, row, sample, cell_summary.LEVEL)
+        entry = intervals.fit_interval(case.metric, row, sample, cell_summary.CONFIDENCE_LEVEL)
         if entry["low"] is not None:
             hits.append(entry["low"] <= values.mean() <= entry["high"])
     return float(pd.Series(hits, dtype=float).mean())

@@ -14,7 +14,7 @@ from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
 from testbed.errors import UsageError
 from testbed.experiment.expect import claim_parser
-from testbed.experiment.expect.bound import WITH_HOSTS, Bound
+from testbed.experiment.expect.bound import HOST_FRACTION_METRICS, Bound
 from testbed.runner.simulation.rounds import MODELLED
 from testbed.summary.verdicts import wording
 
@@ -85,7 +85,7 @@ def list_metrics(result: testbed.Result) -> list[str]:
 
 def name_subject(metric: str, cells: str = "") -> str:
     subject = f"{metric}({cells})" if cells else metric
-    return f"{subject} 99.9%" if metric in WITH_HOSTS else subject
+    return f"{subject} 99.9%" if metric in HOST_FRACTION_METRICS else subject
 
 
 def make_thresholds(metric: str, limit: float, cells: str = "") -> Iterator[str]:

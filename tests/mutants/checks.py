@@ -192,7 +192,7 @@ def sources() -> str:
 def gates() -> str:
     """The fidelity gate on the recorded runs, as if hosts had made them."""
     tables = spoil(recorded(*LATENCY))
-    runs = health.void_runs(tables.runs.drop(columns=[*health.GATES]), tables.events)
+    runs = health.void_runs(tables.runs.drop(columns=[*health.LATENESS_CHECKS]), tables.events)
     state = health.summarize(runs, [], {})
     return "" if state["ok"] else state["reasons"][0].partition(",")[2].strip()
 

@@ -120,7 +120,7 @@ def test_a_node_is_active_only_while_it_is_up(tables: list[dict[str, Any]], seed
         heard = mine & np.isin(played.records["event"], [Event.receive, Event.duplicate])
         for host, peer in zip(played.hosts[heard], played.records["peer"][heard], strict=True):
             # A stopped node hears what had come before it was cut off.
-            assert not state.parted(int(peer), int(host)) or "pause" in {
+            assert not state.are_disconnected(int(peer), int(host)) or "pause" in {
                 each.do for each in played.timeline.steps
             }
 

@@ -21,7 +21,7 @@ from testbed.errors import UsageError
 from testbed.evaluation.effects.comparability import Mismatch, find_mismatches
 from testbed.evaluation.entry import evaluate
 from testbed.evaluation.rows import cell_summary, figures
-from testbed.experiment.expect.bound import WITH_HOSTS, Bound
+from testbed.experiment.expect.bound import HOST_FRACTION_METRICS, Bound
 from testbed.experiment.plan.void_reasons import CUT_SHORT
 from testbed.reports.terminal import text_tables
 from testbed.runner.stored import later_claims
@@ -102,7 +102,9 @@ def test_the_second_half_of_a_stopped_run_is_not_as_long_as_the_run():
     short = simulate(**settings, repeats=12, horizon_rounds=8)
     verdicts = short.expect("median rounds_second_half <= 7.9").verdicts
     assert [*read_verdicts(verdicts).values()] in (["open"], ["holds"])
-    column = text_tables.make_metric_column(figures.figure("rounds_second_half"), short.summary)
+    column = text_tables.make_metric_column(
+        figures.make_figure("rounds_second_half"), short.summary
+    )
     assert column.cells[0].startswith("not yet")
 
 
@@ -212,7 +214,9 @@ def test_no_verdict_or_ratio_ignores_a_run_that_a_script_did_not_wait_for():
     runs.loc[0, ["voided", "reasons", "causes"]] = [True, "still spreading", CUT_SHORT]
     tables = replace(tables, runs=runs)
     assert [*read_verdicts(judge(tables)).values()] == ["open", "open", "holds"]
-    assert Mismatch.ABANDONED in find_mismatches("coverage", cell_summary.summarize_cells(tables))
+    assert Mismatch.OMITTED_UNFINISHED_RUNS in find_mismatches(
+        "coverage", cell_summary.summarize_cells(tables)
+    )
 
 
 # 3. The route does not matter.
@@ -325,7 +329,7 @@ def test_the_views_of_a_result_give_the_same_value_or_withhold_it(seed, engine):
                 assert record[f"{name}_mean"], name
     final = metrics.per_run(complete.tables)
     for name in claims.list_metrics(short):
-        figure = figures.figure(name)
+        figure = figures.make_figure(name)
         [text] = text_tables.make_metric_column(figure, short.summary).cells
         if traits(name).is_infinite_if_missed and (shown := re.match(r">([\d.]+)", text)):
             unfinished = np.isinf(metrics.per_run(short.tables)[name])
@@ -336,7 +340,7 @@ def test_the_views_of_a_result_give_the_same_value_or_withhold_it(seed, engine):
 @pytest.mark.parametrize("seed", first_seeds(1, of=8))
 def test_a_ratio_needs_the_same_percentage_of_hosts_on_both_sides(seed):
     rng = Random(seed)
-    metric, percents = rng.choice(WITH_HOSTS), rng.sample([50, 75, 90], 2)
+    metric, percents = rng.choice(HOST_FRACTION_METRICS), rng.sample([50, 75, 90], 2)
     settings = {"protocols": "push", "nodes": 16, "repeats": 6, "seed": seed, "metrics": [metric]}
     one, other, same = (
         simulate(**settings, expect=f"mean {metric} {percent}% <= 100").run_dir

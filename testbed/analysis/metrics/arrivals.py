@@ -26,7 +26,7 @@ from testbed.analysis.queries.load import tcp_counts
 from testbed.analysis.queries.load.link_utilization import IP_AND_UDP_BYTES
 from testbed.analysis.queries.played_faults import count_started_hosts
 from testbed.analysis.queries.protocols import membership
-from testbed.experiment.expect.bound import DEFAULT_HOSTS
+from testbed.experiment.expect.bound import DEFAULT_HOST_FRACTION
 from testbed.experiment.programs.note_names import SENT_BYTES
 from testbed.records.tables import RunTables
 
@@ -80,7 +80,7 @@ def _read_percent_of_hosts(name: str, tables: RunTables) -> Fraction:
     It is a fraction, because floats would round 7% of 100 hosts up to 8."""
     bounds = tables.manifest.get("experiment", {}).get("expect", ())
     shares = (bound["hosts"] for bound in bounds if bound["metric"] == name)
-    return 100 * Fraction(str(next(shares, DEFAULT_HOSTS)))
+    return 100 * Fraction(str(next(shares, DEFAULT_HOST_FRACTION)))
 
 
 @metric(

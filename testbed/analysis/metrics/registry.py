@@ -17,7 +17,7 @@ from testbed.analysis.metrics.display_labels import Display
 from testbed.analysis.metrics.percentiles import make_percentile_metrics
 from testbed.analysis.queries import program_runs
 from testbed.errors import UsageError, warn_plugin_failed
-from testbed.experiment.expect.bound import WITH_HOSTS
+from testbed.experiment.expect.bound import HOST_FRACTION_METRICS
 from testbed.experiment.expect.metric_traits import Traits, make_traits
 from testbed.experiment.expect.metric_words import suggest_metrics
 from testbed.records import computed
@@ -25,7 +25,7 @@ from testbed.records.tables import RunTables, cached_frame, select_runs
 
 _PACKAGE = sys.modules[__package__]
 _originals: WeakKeyDictionary[RunTables, RunTables] = WeakKeyDictionary()
-"""For the result of `restate`, the tables whose metrics it may reuse."""
+"""For the result of `replace_manifest_entries`, the tables whose metrics it may reuse."""
 
 
 def names() -> list[str]:
@@ -60,7 +60,7 @@ def shown_in(place: str) -> tuple[str, ...]:
     return tuple(sorted(shown_names, key=lambda name: display(name).ranks[place]))
 
 
-def restate(tables: RunTables, **entries: Any) -> RunTables:
+def replace_manifest_entries(tables: RunTables, **entries: Any) -> RunTables:
     """Returns the same runs with other claims, columns or names in their manifest. Metrics that
     were computed for `tables` are reused, unless they depend on these entries."""
     restated = replace(tables, manifest={**tables.manifest, **entries})
@@ -117,15 +117,15 @@ def _add_metric_columns(tables: RunTables, frame: pd.DataFrame, level: str) -> p
 
 
 def _find_reusable(tables: RunTables, key: str) -> dict[str, Any]:
-    """Returns the columns that were computed before `restate`, and still apply. A claim can set a
-    metric's fraction of hosts, or request a metric that is otherwise left empty."""
+    """Returns the columns that were computed before `replace_manifest_entries`, and still apply. A
+    claim can set a metric's fraction of hosts, or request a metric that is otherwise left empty."""
     original = _originals.get(tables, tables)
     columns = computed.results.get(original, {}).get(key, {})
     was_met = cache(lambda needs: needs(original))
     return {
         name: values
         for name, values in columns.items()
-        if name not in WITH_HOSTS and was_met(_METRICS[name].NEEDS)
+        if name not in HOST_FRACTION_METRICS and was_met(_METRICS[name].NEEDS)
     }
 
 

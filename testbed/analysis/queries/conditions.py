@@ -30,10 +30,16 @@ from topologies.links import impairment_effects, rule_version
 from topologies.links.impairment_field import Effect
 from topologies.model.core_setting import split_core
 
-EFFORT = ("repeats", "rounds", "datagrams_per_s", "agents", "max_horizon_rounds")
+MEASUREMENT_EFFORT_SETTINGS = (
+    "repeats",
+    "rounds",
+    "datagrams_per_s",
+    "agents",
+    "max_horizon_rounds",
+)
 """The settings of `[run]` that affect only how much is measured, and by which processes. They are
 not part of a cell's conditions."""
-WINDOW = ("warmup_rounds", "horizon_rounds", "linger_rounds")
+OBSERVATION_TIME_SETTINGS = ("warmup_rounds", "horizon_rounds", "linger_rounds")
 """The settings of `[run]` that decide how long a run is observed. They do not change what happens
 in it."""
 
@@ -161,7 +167,9 @@ class Conditions:
         other_faults = dead_ratio_fault.list_other_faults(self.faults, self.dead_ratio)
         values["faults"] = ", ".join(fault.kind for fault in other_faults)
         values |= fault_fields
-        values |= {name: value for name, value in run.items() if name not in EFFORT}
+        values |= {
+            name: value for name, value in run.items() if name not in MEASUREMENT_EFFORT_SETTINGS
+        }
         values = {name: _normalise_value(value) for name, value in values.items()}
         return values | ({"result": self.result} if self.result else {})  # never shortened
 
@@ -362,7 +370,7 @@ class Conditions:
         return not any(direction.loss_ratio for direction in directions)
 
     @cached_property
-    def reaching_core(self) -> tuple[float, ...]:
+    def compute_core_fractions(self) -> tuple[float, ...]:
         """Returns, for each subnet, the fraction of its packets to other subnets that reaches the
         core router. This needs `has_central_core`."""
         if self.loses_only_at_receivers:
@@ -452,8 +460,9 @@ class Conditions:
         return tuple(
             fault
             for fault in self.faults
-            # `record` describes the kind of fault. One that `lifts` only ends other faults.
-            if not fault.record.lifts and (fault.record.of_network or "drop" in fault.record.steps)
+            # `record` describes the kind of fault.
+            if not fault.record.ends_other_faults
+            and (fault.record.acts_on_packets or "drop" in fault.record.steps)
             if not _only_delays(fault)
         )
 

@@ -34,7 +34,7 @@ def describe_by_cell(tables: RunTables) -> dict[int, dict[str, int | str]]:
     `runs`, and `words` such as "began in s2 and missed all of s1"."""
     if tables.deliveries.empty:
         return {}
-    runs = tables.healthy()
+    runs = tables.valid_runs()
     runs = runs.assign(missed=runs["run"].map(outcomes.tabulate_outcomes(tables)["missed"]))
     runs = runs[(runs["missed"] > 0) & (runs["sources"] != "all") & (runs["kind"] != "stream")]
     found: dict[int, dict[str, int | str]] = {}

@@ -70,7 +70,9 @@ class _PlayedRun:
         for step in self.steps:
             if step.effect and step.effect.on != "agent":
                 state.apply(step)
-                parted = (host for host in range(self.cell.nodes) if state.parted(source, host))
+                parted = (
+                    host for host in range(self.cell.nodes) if state.are_disconnected(source, host)
+                )
                 hosts_at_s[step.at_s] = frozenset(parted)
         return [next(same) for _, same in groupby(hosts_at_s.items(), key=itemgetter(1))]
 
@@ -99,7 +101,9 @@ class _PlayedRun:
             fault = faults[place]
             if fault.profile is not None:
                 yield from self._list_weather_spans(place, length_s)
-            elif not fault.record.lifts and (fault.is_timed or ends_s[place] < length_s):
+            elif not fault.record.ends_other_faults and (
+                fault.is_timed or ends_s[place] < length_s
+            ):
                 words = fault.kind.replace("_", " ")
                 if fault.loss_ratio is not None:
                     words = f"{100 * fault.loss_ratio:g}% loss"
@@ -122,7 +126,7 @@ class _PlayedRun:
         """Counts the faults that had not begun when the run ended. Random faults that were not
         drawn for this run do not count."""
         due = {step["fault"] for step in self.timeline["steps"]}
-        due |= {place for place, fault in enumerate(self.cell.faults) if not fault.by_chance}
+        due |= {place for place, fault in enumerate(self.cell.faults) if not fault.may_be_absent}
         return len(due - {step.fault for step in self.steps})
 
 
@@ -198,8 +202,10 @@ def _list_steps(
     steps = []
     for step in timeline["steps"]:
         at_s = compute_step_time_s(tables, run, step)
-        lifts = cell.faults[step["fault"]].record.lifts
-        steps.append(Step(at_s, step["do"], tuple(step["nodes"]), step["fault"], lifts=lifts))
+        lifts = cell.faults[step["fault"]].record.ends_other_faults
+        steps.append(
+            Step(at_s, step["do"], tuple(step["nodes"]), step["fault"], ends_other_faults=lifts)
+        )
     return sorted(steps, key=lambda step: step.at_s)
 
 
@@ -260,11 +266,11 @@ def find_late_faults(tables: RunTables) -> Iterator[tuple[int, str, str]]:
                 by_kind.setdefault(fault.kind, []).append(began_s.get(place, math.inf))
         for kind, times_s in by_kind.items():
             if min(times_s) == math.inf:
-                random = any(f.by_chance for f in played.cell.faults if f.kind == kind)
+                random = any(f.may_be_absent for f in played.cell.faults if f.kind == kind)
                 yield played.run, kind, "absent" if random else "after_end"
             elif max(times_s) == math.inf:
                 yield played.run, kind, "partly"
-            elif min(times_s) > delivered_s + 1e-9 and not KINDS[kind].lifts:
+            elif min(times_s) > delivered_s + 1e-9 and not KINDS[kind].ends_other_faults:
                 yield played.run, kind, "after_delivery"
 
 
@@ -307,7 +313,9 @@ def may_return(tables: RunTables) -> pd.Series[bool]:
     returns = pd.Series(False, get_run_column(tables, "run").index)
     for played in _replay_runs(tables):
         faults, state = played.cell.faults, played.replay_agent_steps()
-        ends = any(f.for_s or f.for_rounds or f.away_rounds or f.record.lifts for f in faults)
+        ends = any(
+            f.for_s or f.for_rounds or f.away_rounds or f.record.ends_other_faults for f in faults
+        )
         turns = any(fault.record.turns and not fault.record.of_links for fault in faults)
         returns[played.run] = turns or (ends and bool(state.failed))
     return returns

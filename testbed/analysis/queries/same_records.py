@@ -7,7 +7,7 @@ import pandas as pd
 
 from testbed.records.tables import AMOUNTS, COLUMNS, RunTables
 
-TWINS_SKIP = "twins_skip"
+VIRTUAL_TIME_TWIN_EXPERIMENT = "twins_skip"
 """The experiment that a validation simulates with the seeds of its runs on hosts."""
 
 _EVENTS = ("send", "receive", "duplicate", "deliver", "lost", "multicast", "tick", "note")
@@ -26,7 +26,7 @@ class RecordComparison:
 
 
 def is_twins_skip(tables: RunTables) -> bool:
-    return bool(tables.manifest.get("experiment", {}).get("name") == TWINS_SKIP)
+    return bool(tables.manifest.get("experiment", {}).get("name") == VIRTUAL_TIME_TWIN_EXPERIMENT)
 
 
 def compare_records(hosts: RunTables, simulated: RunTables) -> RecordComparison:

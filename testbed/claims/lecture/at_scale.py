@@ -20,7 +20,7 @@ from testbed.verdicts import rules, selection, size_tests
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.size_series import list_size_blocks
 from testbed.verdicts.verdict import Curve, Finding, Verdict
 
@@ -135,15 +135,15 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     ]
 
 
-def _list_blocks(arm: Arm) -> tuple[str, ...]:
+def _list_blocks(arm: ComparableRuns) -> tuple[str, ...]:
     return arm.blocks(LEAST_RUNS) + list_size_blocks(arm, SPAN, SIZES)
 
 
-def _estimate_load_growth(arm: Arm) -> Growth:
+def _estimate_load_growth(arm: ComparableRuns) -> Growth:
     return Growth({n: rules.estimate_column_mean(arm, "busiest_node", n) for n in arm.sizes})
 
 
-def assess_load(part: str, arm: Arm, rows: Sequence[Mapping[str, Any]] = ()) -> Finding:
+def assess_load(part: str, arm: ComparableRuns, rows: Sequence[Mapping[str, Any]] = ()) -> Finding:
     if blocks := _list_blocks(arm):
         return CLAIM.finding(part, arm, blocks=blocks)
     each = ", ".join(f"N={n}: {arm.values('busiest_node', n).mean():.1f}" for n in arm.sizes)
@@ -160,7 +160,7 @@ def assess_load(part: str, arm: Arm, rows: Sequence[Mapping[str, Any]] = ()) -> 
     )
 
 
-def _make_load_curve(part: str, arm: Arm) -> Curve:
+def _make_load_curve(part: str, arm: ComparableRuns) -> Curve:
     """Returns the curve of the busiest node's load over the sizes. Only the growth is predicted, so
     the prediction begins at the first mean."""
 
@@ -181,13 +181,13 @@ def _make_load_curve(part: str, arm: Arm) -> Curve:
     )
 
 
-def _assess_deliveries(arm: Arm) -> Finding:
+def _assess_deliveries(arm: ComparableRuns) -> Finding:
     if blocks := _list_blocks(arm):
         return CLAIM.finding(ARRIVES, arm, blocks=blocks)
     return CLAIM.finding(ARRIVES, arm, **size_tests.report_deliveries(arm))
 
 
-def _make_comparison_row(arm: Arm) -> dict[str, Any]:
+def _make_comparison_row(arm: ComparableRuns) -> dict[str, Any]:
     """Returns one protocol's row for the table that compares loads and deliveries."""
     low, high = _estimate_load_growth(arm).exponent.interval(LEVEL)
     largest = max(arm.sizes)
@@ -198,7 +198,7 @@ def _make_comparison_row(arm: Arm) -> dict[str, Any]:
         "high": high,
         "busiest": float(arm.values("busiest_node", largest).mean()),
         "nodes": largest,
-        "arrives": float(arm.healthy["delivery_ratio"].mean()),
+        "arrives": float(arm.valid_runs["delivery_ratio"].mean()),
     }
 
 

@@ -21,7 +21,7 @@ from testbed.verdicts import rules, size_tests
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import Finding
 
 WHOLE, ALL = "whole", "100% receipt"
@@ -103,7 +103,7 @@ def model(engines: ModelSampler) -> list[Finding]:
     return findings
 
 
-def assess(arm: Arm) -> Finding:
+def assess(arm: ComparableRuns) -> Finding:
     """Returns the finding on the share of an arm's runs that reach every node."""
     reach = size_tests.Reach.from_arm(arm)
     y = "fraction of runs that reach all hosts"

@@ -21,7 +21,7 @@ from testbed.verdicts import rules, selection, size_tests
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import OTHER_SOURCE, Relation
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.size_series import list_size_blocks
 from testbed.verdicts.verdict import Finding
 from topologies.links import impairment_effects
@@ -153,7 +153,7 @@ def _get_uplink_rates(tables: RunTables) -> dict[int, float]:
     }
 
 
-def assess(arm: Arm) -> list[Finding]:
+def assess(arm: ComparableRuns) -> list[Finding]:
     """The findings on one arm. Latency is judged only if the sender's link has a limited rate."""
     if blocks := arm.blocks(LEAST_RUNS) + list_size_blocks(arm, SPAN, SIZES):
         return [CLAIM.finding(part, arm, blocks=blocks) for part in CLAIM.parts]
@@ -173,7 +173,7 @@ def assess(arm: Arm) -> list[Finding]:
     return findings + CLAIM.not_run(LATENCY, because=because)
 
 
-def _assess_source_packets(arm: Arm, part: str, column: str, words: str) -> Finding:
+def _assess_source_packets(arm: ComparableRuns, part: str, column: str, words: str) -> Finding:
     means = {n: estimates.mean(arm.values(column, n)) for n in arm.sizes}
     ratios = {f"N={n}": mean.scaled(1 / (n - 1)) for n, mean in means.items()}
     measured, unit = (
@@ -186,10 +186,10 @@ def _assess_source_packets(arm: Arm, part: str, column: str, words: str) -> Find
     return replace(finding, curves=(packets,))
 
 
-def _assess_latency_slope(arm: Arm) -> Finding:
+def _assess_latency_slope(arm: ComparableRuns) -> Finding:
     """Returns the finding on the delay that each further receiver adds, divided by the time that
     the link takes for a copy."""
-    rows = arm.healthy
+    rows = arm.valid_runs
     bits = 8 * (float(rows["data_bytes"].mean()) + FRAME_BYTES)
     copy_s = bits / (float(rows["link_mbit"].iloc[0]) * 1e6)
     round_s = float(rows["round_s"].iloc[0])
@@ -201,7 +201,12 @@ def _assess_latency_slope(arm: Arm) -> Finding:
 
 
 def _make_ratio_finding(
-    arm: Arm, part: str, measured: Estimate, unit: str, means: Mapping[int, Estimate], **more: Any
+    arm: ComparableRuns,
+    part: str,
+    measured: Estimate,
+    unit: str,
+    means: Mapping[int, Estimate],
+    **more: Any,
 ) -> Finding:
     return CLAIM.finding(
         part,

@@ -28,11 +28,11 @@ from testbed.records.tables import RunTables
 from testbed.simulator.rounds.curves import InfectionCurves
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import selection
-from testbed.verdicts.claim import ALL, Claim, Part
+from testbed.verdicts.claim import WHOLE_CLAIM, Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.predicted_load import HAS_FAN_OUT
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import Curve, Finding
 
 NEVER, STOPPING, CRASHING, DECAY = "loss alone", "infect and die", "crashes", "decay"
@@ -227,18 +227,20 @@ def add_missing_parts(findings: list[Finding]) -> list[Finding]:
     return findings + CLAIM.not_run(*(p for p in CLAIM.parts if p in missing), because=because)
 
 
-def assess(arms: Sequence[Arm], after: Callable[[Arm, int], Proportion]) -> list[Finding]:
+def assess(
+    arms: Sequence[ComparableRuns], after: Callable[[ComparableRuns, int], Proportion]
+) -> list[Finding]:
     """Returns the findings on how often the epidemics of these arms die out. `after(arm, m)`
     returns the proportion that died out among the runs whose source itself infected m nodes."""
     arms, findings = CLAIM.split(arms)
-    never: list[Arm] = []
+    never: list[ComparableRuns] = []
     for arm in arms:
         c = arm.conditions
         stops = c["retention"] == "infect_and_die"
         part = ""
         if not (stops or arm.faults):
             never += [arm] if c["retention"] == "forever" and c["loss_ratio"] == LOSS else []
-        elif outside := CLAIM.outside(ALL, arm, also=_STOPS if stops else _CRASHES):
+        elif outside := CLAIM.outside(WHOLE_CLAIM, arm, also=_STOPS if stops else _CRASHES):
             findings.append(outside)
         elif stops and c["fan_out"] == 3:
             findings.append(_assess_decay_in_runs(arm, {m: after(arm, m) for m in (1, 2)}))
@@ -262,8 +264,8 @@ def assess(arms: Sequence[Arm], after: Callable[[Arm, int], Proportion]) -> list
     return [*_assess_loss_alone(never), *findings, *cut_off]
 
 
-def count_died_out(arm: Arm) -> Proportion:
-    reach = arm.healthy["reach"]
+def count_died_out(arm: ComparableRuns) -> Proportion:
+    reach = arm.valid_runs["reach"]
     return Proportion(int((reach < SMALL).sum()), len(reach))
 
 
@@ -271,15 +273,15 @@ def _pool_proportions(shares: Sequence[Proportion]) -> Proportion:
     return Proportion(sum(s.successes for s in shares), sum(s.trials for s in shares))
 
 
-def _count_by_size(arms: Sequence[Arm], reach: float) -> dict[int, Proportion]:
+def _count_by_size(arms: Sequence[ComparableRuns], reach: float) -> dict[int, Proportion]:
     """Returns for each size the proportion of the runs that reached less than the share `reach` of
     the nodes."""
-    runs = pd.concat([arm.healthy for arm in arms])
+    runs = pd.concat([arm.valid_runs for arm in arms])
     by_size = (runs["reach"] < reach).groupby(runs["nodes"])
     return {int(str(n)): Proportion(int(below.sum()), len(below)) for n, below in by_size}
 
 
-def _assess_loss_alone(arms: Sequence[Arm]) -> list[Finding]:
+def _assess_loss_alone(arms: Sequence[ComparableRuns]) -> list[Finding]:
     """Returns findings on how often loss alone leaves out a node, pooled over fan-outs and sizes.
     Hosts and simulation are separate."""
     findings = []
@@ -294,7 +296,11 @@ def _assess_loss_alone(arms: Sequence[Arm]) -> list[Finding]:
 
 
 def _make_share_finding(
-    part: str, arm: Arm, shares: Mapping[int, Proportion], unit: str, blocks: tuple[str, ...]
+    part: str,
+    arm: ComparableRuns,
+    shares: Mapping[int, Proportion],
+    unit: str,
+    blocks: tuple[str, ...],
 ) -> Finding:
     return CLAIM.finding(
         part,
@@ -307,7 +313,7 @@ def _make_share_finding(
     )
 
 
-def _assess_decay_in_runs(arm: Arm, shares: Mapping[int, Proportion]) -> Finding:
+def _assess_decay_in_runs(arm: ComparableRuns, shares: Mapping[int, Proportion]) -> Finding:
     """Returns the finding on how much less often a multicast dies out if its source has reached 2
     nodes instead of 1."""
     step = math.log(infect_and_die_extinction(3, LOSS))
@@ -332,11 +338,13 @@ def _assess_decay_in_runs(arm: Arm, shares: Mapping[int, Proportion]) -> Finding
     )
 
 
-def count_died_out_after(tables: Sequence[RunTables], arm: Arm, infected: int) -> Proportion:
+def count_died_out_after(
+    tables: Sequence[RunTables], arm: ComparableRuns, infected: int
+) -> Proportion:
     """Returns the proportion that died out among the runs in which the source itself reached
     exactly `infected` nodes."""
     died = trials = 0
-    for place, rows in arm.healthy.groupby("directory"):
+    for place, rows in arm.valid_runs.groupby("directory"):
         deliveries = tables[int(str(place))].deliveries
         first = deliveries[deliveries["hop"] == 1].groupby("run")["host"].nunique()
         selected = rows[rows["run"].map(first).fillna(0) == infected]

@@ -24,7 +24,7 @@ from testbed.verdicts import rules, size_series
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import Finding
 
 FORM, BOUND, FASTEST, EXACT = "form", "bound", "no faster", "constant"
@@ -153,7 +153,7 @@ def _report_missing_forms(tables: Sequence[RunTables]) -> list[Finding]:
     return [size_series.report_unmet_assumption(CLAIM, FORM, ran, assumed, here)]
 
 
-def assess(form: str, arm: Arm) -> list[Finding]:
+def assess(form: str, arm: ComparableRuns) -> list[Finding]:
     """The findings on one form of gossip: push, pull or push_pull."""
     predicted = predict({"protocol": form, "sizes": arm.sizes})
     grown = rules.assess_log_growth(
@@ -184,7 +184,7 @@ def assess(form: str, arm: Arm) -> list[Finding]:
     return findings
 
 
-def _compare_with_exact_chain(part: str, form: str, arm: Arm) -> Finding:
+def _compare_with_exact_chain(part: str, form: str, arm: ComparableRuns) -> Finding:
     """Returns the finding on the mean rounds to half of the nodes, divided by the exact chain's."""
     means = {n: rules.estimate_column_mean(arm, HALF, n) for n in arm.sizes}
     ratios = {
@@ -205,7 +205,7 @@ def _compare_with_exact_chain(part: str, form: str, arm: Arm) -> Finding:
     )
 
 
-def _assess_rounds_per_doubling(arm: Arm, predicted: float) -> Finding:
+def _assess_rounds_per_doubling(arm: ComparableRuns, predicted: float) -> Finding:
     """Returns the finding on how many rounds each doubling of the group adds to the mean time."""
     means = [rules.estimate_column_mean(arm, HALF, n) for n in arm.sizes]
     unfinished = ("a run ended before it reached half of the nodes",)

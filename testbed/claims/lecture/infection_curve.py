@@ -20,7 +20,7 @@ from testbed.verdicts import assumptions as assume
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.predicted_load import HAS_FAN_OUT
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import Finding
 
 RISE, FALL = "growth", "saturation"
@@ -90,7 +90,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return findings or CLAIM.not_run(RISE, FALL, because=because)
 
 
-def assess(arm: Arm) -> list[Finding]:
+def assess(arm: ComparableRuns) -> list[Finding]:
     """Returns the findings on how fast the infection goes from 10% to 50%, and from 50% to 90%."""
     findings = []
     for part, span in SPANS.items():
@@ -100,7 +100,7 @@ def assess(arm: Arm) -> list[Finding]:
     return findings
 
 
-def _estimate_span_ratio(arm: Arm, nodes: int, span: tuple[float, float]) -> Estimate:
+def _estimate_span_ratio(arm: ComparableRuns, nodes: int, span: tuple[float, float]) -> Estimate:
     """Returns the mean time in which the infected share crosses `span`, divided by the logistic
     curve's ln 9 / b."""
     times = arm.curves(nodes)

@@ -31,7 +31,7 @@ from testbed.verdicts import rules, selection
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.size_series import list_size_blocks
 from testbed.verdicts.size_tests import report_deliveries
 from testbed.verdicts.verdict import Finding
@@ -266,7 +266,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return findings + (repaired or CLAIM.not_run(ARRIVES, because=because))
 
 
-def assess_requests(arm: Arm) -> Finding:
+def assess_requests(arm: ComparableRuns) -> Finding:
     """Returns the finding on the requests for a packet that all receivers lost, divided by the
     formula's, at each size."""
     c2 = float(arm.options["c2"])
@@ -275,7 +275,7 @@ def assess_requests(arm: Arm) -> Finding:
     return _assess_ratio_at_each_size(SIZED, arm, "requests", formula, unit)
 
 
-def assess_requested_share(arm: Arm) -> Finding:
+def assess_requested_share(arm: ComparableRuns) -> Finding:
     """Returns the finding on the share of the multicasts that some node requests, divided by the
     probability that some node lost a multicast."""
     formula = {
@@ -293,7 +293,7 @@ def assess_requested_share(arm: Arm) -> Finding:
     )
 
 
-def assess_listeners(arm: Arm) -> Finding:
+def assess_listeners(arm: ComparableRuns) -> Finding:
     """Returns the finding on how many members receive a request or a repair, divided by the number
     that a multicast reaches."""
     sent = replace(arm, rows=arm.rows.dropna(subset="listeners"))
@@ -308,7 +308,7 @@ def assess_listeners(arm: Arm) -> Finding:
     )
 
 
-def assess_control_messages(arm: Arm) -> Finding:
+def assess_control_messages(arm: ComparableRuns) -> Finding:
     """Returns the finding on the requests and repairs that arrive for a multicast, divided by their
     number in the independent reference."""
     loss_ratio = float(arm.conditions["loss_ratio"])
@@ -330,7 +330,7 @@ def _make_timers(options: Mapping[str, Any], nodes: int) -> Timers:
     return timers
 
 
-def assess_source(arm: Arm) -> Finding:
+def assess_source(arm: ComparableRuns) -> Finding:
     """Returns the finding on the status messages that RMTP's source receives, divided by the
     expected number: from its own subnet, and from one designated receiver of each other subnet."""
     subnets, kept = int(arm.conditions["subnets"]), 1 - float(arm.conditions["loss_ratio"])
@@ -342,10 +342,10 @@ def assess_source(arm: Arm) -> Finding:
     return _assess_ratio_at_each_size(SOURCE, arm, "source_status_per_message", formula, unit)
 
 
-def assess_repairs(arm: Arm) -> Finding:
+def assess_repairs(arm: ComparableRuns) -> Finding:
     """Returns the finding on the share of the repairs that come from the nearest designated
     receiver."""
-    shares = arm.healthy["designated_repairs"].dropna()
+    shares = arm.valid_runs["designated_repairs"].dropna()
     blocks = arm.blocks() or (
         () if len(shares) > 1 else ("no packets were lost, so there were no repairs",)
     )
@@ -355,7 +355,7 @@ def assess_repairs(arm: Arm) -> Finding:
     return CLAIM.finding(REPAIRS, arm, predicted=1.0, measured=estimates.mean(shares), unit=unit)
 
 
-def assess_deliveries(arm: Arm) -> Finding:
+def assess_deliveries(arm: ComparableRuns) -> Finding:
     """Returns the finding on whether repairs bring every multicast to every member."""
     if blocks := arm.blocks(LEAST[ARRIVES]):
         return CLAIM.finding(ARRIVES, arm, blocks=blocks)
@@ -363,7 +363,12 @@ def assess_deliveries(arm: Arm) -> Finding:
 
 
 def _assess_ratio_at_each_size(
-    part: str, arm: Arm, column: str, formula: Mapping[int, float], unit: str, *notes: str
+    part: str,
+    arm: ComparableRuns,
+    column: str,
+    formula: Mapping[int, float],
+    unit: str,
+    *notes: str,
 ) -> Finding:
     """Returns the finding on a column's mean divided by the formula. That ratio must lie within the
     margin at every size (intersection-union test)."""
@@ -386,7 +391,7 @@ def _assess_ratio_at_each_size(
     )
 
 
-def assess_growth(part: str, arm: Arm, column: str) -> Finding:
+def assess_growth(part: str, arm: ComparableRuns, column: str) -> Finding:
     """Returns the finding on the exponent in N of the control messages that the whole network sends
     for a multicast."""
     blocks = (*arm.blocks(LEAST[part]), *list_size_blocks(arm, sizes=3, span=8))

@@ -26,7 +26,7 @@ from testbed.verdicts import rules
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 STORM, SPREAD, BACKOFF, SUPPRESSION = "storm", "random delays", "backoff", "suppression"
@@ -206,7 +206,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     ]
 
 
-def differ_only_in_switch(arm: Arm, other: Arm, but: str) -> bool:
+def differ_only_in_switch(arm: ComparableRuns, other: ComparableRuns, but: str) -> bool:
     """Whether two arms differ only in the option named by `but`, and perhaps in their sizes."""
     options, theirs = ({**each.options, but: None} for each in (arm, other))
     return options == theirs and replace(arm, options=options).matches(
@@ -214,7 +214,7 @@ def differ_only_in_switch(arm: Arm, other: Arm, but: str) -> bool:
     )
 
 
-def assess_storm(arm: Arm) -> Finding:
+def assess_storm(arm: ComparableRuns) -> Finding:
     """Returns the finding on whether all receivers ask within one delay if timers are not
     random."""
     ratios = {
@@ -225,7 +225,7 @@ def assess_storm(arm: Arm) -> Finding:
     )
 
 
-def assess_spread(arm: Arm) -> Finding:
+def assess_spread(arm: ComparableRuns) -> Finding:
     """Returns the finding on whether random timers lower the peak of the requests to 1 +
     (G-1)/C2."""
     ratios = {
@@ -237,7 +237,7 @@ def assess_spread(arm: Arm) -> Finding:
     )
 
 
-def assess_delay(arm: Arm) -> Finding:
+def assess_delay(arm: ComparableRuns) -> Finding:
     """Returns the finding on the time from the notice of a loss to the first request, minus C1, in
     one-way delays. C1 is subtracted because it is most of the delay: if C2/G were wrong by half,
     the whole delay would only change by 4%."""
@@ -250,7 +250,7 @@ def assess_delay(arm: Arm) -> Finding:
     )
 
 
-def assess_pair(part: str, arm: Arm, other: Arm) -> Finding:
+def assess_pair(part: str, arm: ComparableRuns, other: ComparableRuns) -> Finding:
     """Returns the finding on the effect of suppression or backoff, which is on in `arm` and off in
     `other`."""
     ratios = {}
@@ -268,14 +268,14 @@ def assess_pair(part: str, arm: Arm, other: Arm) -> Finding:
     return _make_ratio_finding(part, arm, ratios, unit, blocks=other.blocks())
 
 
-def _list_judgeable_sizes(arm: Arm) -> list[int]:
+def _list_judgeable_sizes(arm: ComparableRuns) -> list[int]:
     """Returns the sizes of an arm, or none if the arm must not be judged."""
     return [] if arm.blocks() else arm.sizes
 
 
 def _make_ratio_finding(
     part: str,
-    arm: Arm,
+    arm: ComparableRuns,
     ratios: Mapping[int, Estimate],
     unit: str,
     blocks: tuple[str, ...] = (),

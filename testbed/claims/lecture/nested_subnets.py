@@ -21,7 +21,7 @@ from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
 from testbed.verdicts.rules import CORE_BY_SIZE
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 LOAD = "load"
@@ -102,11 +102,11 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return CLAIM.each(arms, _assess_with_branch_count) or CLAIM.not_run(LOAD, because=because)
 
 
-def _assess_with_branch_count(arm: Arm) -> Finding:
+def _assess_with_branch_count(arm: ComparableRuns) -> Finding:
     return assess(replace(arm, rows=arm.rows.assign(branches=_count_branches(arm.cells[0]))))
 
 
-def assess(arm: Arm) -> Finding:
+def assess(arm: ComparableRuns) -> Finding:
     """Returns the finding on whether the core carries b packets a round for each of its branches,
     at every size (intersection-union)."""
     branches, margin = int(arm.rows["branches"].iloc[0]), CLAIM.parts[LOAD].margin

@@ -24,7 +24,7 @@ from testbed.verdicts import assumptions as assume
 from testbed.verdicts import rules, size_series, size_tests
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 REACH, HALVED, RELIABILITY = "reach", "half the group", "same reliability"
@@ -126,14 +126,16 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def find_arm_without_failures(
-    failed: Arm, arms: Sequence[Arm], loss_ratio: float = 0.0
-) -> Arm | None:
+    failed: ComparableRuns, arms: Sequence[ComparableRuns], loss_ratio: float = 0.0
+) -> ComparableRuns | None:
     """Returns the arm with the same conditions in which no node fails, and this share of the
     packets is lost."""
     return fault_tolerance.find_counterpart(failed, arms, faults="", loss_ratio=loss_ratio)
 
 
-def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
+def assess(
+    failed: ComparableRuns, lossy: ComparableRuns | None, clean: ComparableRuns | None
+) -> list[Finding]:
     """The findings on runs with half of the nodes dead.
 
     They are compared with runs in which half of the packets are lost instead, and with runs in
@@ -151,7 +153,7 @@ def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
     return findings + [fault_tolerance.skip_if_network_dominates(each, failed) for each in factors]
 
 
-def _compare_with_half_size(failed: Arm, lossy: Arm) -> Finding:
+def _compare_with_half_size(failed: ComparableRuns, lossy: ComparableRuns) -> Finding:
     sizes = [n for n in failed.sizes if n // 2 in lossy.sizes]
     if not sizes:
         return _report_missing_half_size(failed)
@@ -168,7 +170,7 @@ def _compare_with_half_size(failed: Arm, lossy: Arm) -> Finding:
     return CLAIM.compared(HALVED, [failed, lossy], ratios, unit=unit, expected=expected)
 
 
-def _report_missing_half_size(failed: Arm) -> Finding:
+def _report_missing_half_size(failed: ComparableRuns) -> Finding:
     """Returns a skipped finding, for an arm that has no runs of half its size to be compared
     with."""
     if len(failed.sizes) == 1:
@@ -181,7 +183,7 @@ def _report_missing_half_size(failed: Arm) -> Finding:
     return size_series.report_unmet_assumption(CLAIM, HALVED, failed, assumed, here)
 
 
-def _assess_rounds_at_equal_reliability(failed: Arm, clean: Arm) -> Finding:
+def _assess_rounds_at_equal_reliability(failed: ComparableRuns, clean: ComparableRuns) -> Finding:
     sizes = [n for n in failed.sizes if n in clean.sizes]
     ratios = {
         f"N={n}": estimates.ratio(rounds_until(LEFT / 2, failed, n), rounds_until(LEFT, clean, n))

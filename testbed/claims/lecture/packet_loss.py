@@ -26,7 +26,7 @@ from testbed.verdicts import assumptions as assume
 from testbed.verdicts import infection_curves, predicted_time, rules, selection, size_series
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 FORM, HALVED, RELIABILITY = "form", "half the fan-out", "same reliability"
@@ -168,7 +168,7 @@ def model(engines: ModelSampler) -> list[Finding]:
     return assess([lossy, clean, doubled])
 
 
-def assess(arms: Sequence[Arm], *, quick: bool = False) -> list[Finding]:
+def assess(arms: Sequence[ComparableRuns], *, quick: bool = False) -> list[Finding]:
     """The findings on arms with and without loss, of one evidence, timing and network.
 
     Times are compared at the smallest fan-out. At b = 4 the last of 64 nodes is reached after
@@ -207,7 +207,7 @@ def assess(arms: Sequence[Arm], *, quick: bool = False) -> list[Finding]:
     return findings
 
 
-def _assess_time_growth(lossy: Arm) -> Finding:
+def _assess_time_growth(lossy: ComparableRuns) -> Finding:
     if not lossy.meets(*assume.LOSS_RATIO_ONLY):
         return CLAIM.finding(FORM, lossy, **predicted_time.report_time_growth(lossy, UNIFORM))
     predicted = predict({**fault_tolerance.make_reference_conditions(lossy), "sizes": lossy.sizes})[
@@ -217,7 +217,7 @@ def _assess_time_growth(lossy: Arm) -> Finding:
 
 
 def _add_achieved_loss(
-    findings: Sequence[Finding], tables: Sequence[RunTables], arms: Sequence[Arm]
+    findings: Sequence[Finding], tables: Sequence[RunTables], arms: Sequence[ComparableRuns]
 ) -> list[Finding]:
     """Returns the findings, with the share of the packets that the kernel dropped in these arms."""
     networks = {
@@ -245,7 +245,7 @@ def _add_achieved_loss(
     ]
 
 
-def _assess_factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
+def _assess_factor(part: str, unit: str, *pairs: tuple[ComparableRuns, ComparableRuns]) -> Finding:
     """Returns the finding on the ratio of a part's measure between the two arms of each pair, as a
     geometric mean over sizes and pairs."""
     cases = [
@@ -279,30 +279,30 @@ def _assess_factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
     return fault_tolerance.skip_if_network_dominates(finding, arms[0])
 
 
-def rounds_until(left: float, arm: Arm, nodes: int) -> Estimate:
+def rounds_until(left: float, arm: ComparableRuns, nodes: int) -> Estimate:
     """Returns the measured rounds until `left` nodes are missing on average."""
     return infection_curves.time_until(
         infection_curves.count_missing(arm.curves(nodes), PERIODS), PERIODS, left
     )
 
 
-def _estimate_sends(arm: Arm, nodes: int) -> Estimate:
+def _estimate_sends(arm: ComparableRuns, nodes: int) -> Estimate:
     return rules.estimate_column_mean(arm, "sends_to_last_infection", nodes)
 
 
-def _estimate_time_ratio_to_theory(arm: Arm, nodes: int) -> Estimate:
+def _estimate_time_ratio_to_theory(arm: ComparableRuns, nodes: int) -> Estimate:
     return estimates.ratio(
         rules.mean_time(arm, nodes), fault_tolerance.predict_time_to_all(arm, nodes)
     )
 
 
-MEASURES: dict[str, Callable[[Arm, int], Estimate]] = {
+MEASURES: dict[str, Callable[[ComparableRuns, int], Estimate]] = {
     HALVED: rules.mean_time,
     RELIABILITY: partial(rounds_until, LEFT),
     MESSAGES: _estimate_sends,
     TIME: _estimate_time_ratio_to_theory,
 }
-_THEORY: dict[str, Callable[[Arm, int], float]] = {
+_THEORY: dict[str, Callable[[ComparableRuns, int], float]] = {
     HALVED: lambda arm, nodes: fault_tolerance.predict_time_to_all(arm, nodes).value,
     RELIABILITY: partial(fault_tolerance.predict_rounds_until, LEFT),
 }

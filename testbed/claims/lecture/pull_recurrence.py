@@ -24,7 +24,7 @@ from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.predicted_load import HAS_FAN_OUT
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import LEAST_RUNS, Arm, select_dissemination_arms
+from testbed.verdicts.selection import MIN_RUNS_PER_CELL, ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import Curve, Finding
 
 RECURRENCE = "recurrence"
@@ -94,7 +94,7 @@ def model(engines: ModelSampler) -> list[Finding]:
     return [assess(engines.arm(RUNS, PROTOCOL, fan_out=k)) for k in CALLS]
 
 
-def assess(arm: Arm) -> Finding:
+def assess(arm: ComparableRuns) -> Finding:
     """Returns the finding on the exponent of the recurrence, for all sizes of an arm together."""
     k = int(arm.conditions["fan_out"])
     blocks = arm.blocks()
@@ -111,7 +111,7 @@ def assess(arm: Arm) -> Finding:
         each_size={
             f"N={nodes}": _estimate_exponent(rounds).scaled(1 / (k + 1))
             for nodes, rounds in steps.groupby("nodes")
-            if rounds["run"].nunique() >= LEAST_RUNS
+            if rounds["run"].nunique() >= MIN_RUNS_PER_CELL
         },
         unit="exponent of p, divided by k + 1",
         notes=(f"{len(steps)} rounds",),
@@ -136,7 +136,7 @@ def _make_recurrence_curve(steps: pd.DataFrame, k: int) -> Curve:
     )
 
 
-def _tabulate_rounds(arm: Arm, nodes: int) -> pd.DataFrame:
+def _tabulate_rounds(arm: ComparableRuns, nodes: int) -> pd.DataFrame:
     """Returns a row for each round: its run, the number of uninfected nodes `before` and `after`
     it, and the `chance` that an uninfected node asks another uninfected one."""
     left = infection_curves.count_missing(arm.curves(nodes), BETWEEN)

@@ -29,7 +29,7 @@ from testbed.verdicts import rules
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import Curve, Finding
 
 FORM, RUNS_FORM, FASTER, LOSSY = "form", "runs", "faster than push", "with loss"
@@ -124,13 +124,13 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return findings or CLAIM.not_run(FASTER, RUNS_FORM, because=because)
 
 
-def _are_comparable(pull: Arm, push: Arm) -> bool:
+def _are_comparable(pull: ComparableRuns, push: ComparableRuns) -> bool:
     """Whether two arms differ only in the protocol, and in options that only one of them has."""
     lacking = {name: None for name, value in pull.conditions.items() if value is None}
     return pull.matches(replace(push, conditions={**push.conditions, **lacking}))
 
 
-def assess_form(pull: Arm) -> Finding:
+def assess_form(pull: ComparableRuns) -> Finding:
     """Returns the finding on the rounds from half of the nodes to all, divided by the exact
     chain's."""
     ratios = {
@@ -148,7 +148,7 @@ def _compute_exact_second_half(nodes: int, fan_out: int = 1, *, push: bool = Fal
     return mean(chain.rounds_to_all()) - mean(chain.rounds_to_half())
 
 
-def assess(pull: Arm, push: Arm) -> Finding:
+def assess(pull: ComparableRuns, push: ComparableRuns) -> Finding:
     """Returns the finding on pull's rounds from half of the nodes to all, divided by push's, at the
     sizes that both arms have."""
     ratios = {
@@ -176,7 +176,7 @@ def assess(pull: Arm, push: Arm) -> Finding:
     )
 
 
-def _make_second_half_curve(arm: Arm, sizes: Sequence[int], *, push: bool) -> Curve:
+def _make_second_half_curve(arm: ComparableRuns, sizes: Sequence[int], *, push: bool) -> Curve:
     return make_curve(
         _ROUNDS,
         {n: _estimate_second_half(arm, n) for n in sizes},
@@ -190,7 +190,7 @@ def _make_second_half_curve(arm: Arm, sizes: Sequence[int], *, push: bool) -> Cu
     )
 
 
-def _estimate_second_half(arm: Arm, nodes: int) -> Estimate:
+def _estimate_second_half(arm: ComparableRuns, nodes: int) -> Estimate:
     """Returns the mean number of rounds from half of the nodes to all, measured in each run; nan
     for fewer than two runs."""
     times = arm.values("rounds_to_all", nodes) - arm.values("rounds_to_half", nodes)

@@ -27,7 +27,7 @@ from testbed.verdicts import assumptions as assume
 from testbed.verdicts import cut_short, larger_sizes, log_law, predicted_time, rules, user_protocols
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.relation import AS_STATED, Relation
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, Finding
 
 PROTOCOL = "push"
@@ -148,7 +148,7 @@ def model(engines: ModelSampler) -> list[Finding]:
     ]
 
 
-def assess(arm: Arm) -> list[Finding]:
+def assess(arm: ComparableRuns) -> list[Finding]:
     """The findings on one arm: the claim, and its two checks."""
     form = assess_time_growth(arm)
     blocks = form.blocks or arm.blocks() or cut_short.list_reasons(arm)
@@ -162,12 +162,12 @@ def assess(arm: Arm) -> list[Finding]:
     return [form, *(check for check in checks if check)]
 
 
-def assess_time_growth(arm: Arm) -> Finding:
+def assess_time_growth(arm: ComparableRuns) -> Finding:
     """Returns the finding on whether an arm's time grows like log N."""
     return CLAIM.finding(FORM, arm, **predicted_time.report_time_growth(arm, target_laws.UNIFORM))
 
 
-def predict_exponent(arm: Arm) -> float:
+def predict_exponent(arm: ComparableRuns) -> float:
     """Returns the predicted exponent of an arm's time in N; nan for one size, or on a network that
     the reference does not model."""
     if len(arm.sizes) < 2 or not arm.meets(*predicted_time.MODELLED):
@@ -175,7 +175,7 @@ def predict_exponent(arm: Arm) -> float:
     return predicted_time.reference_exponent(arm, target_laws.UNIFORM)
 
 
-def _check_sends(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
+def _check_sends(arm: ComparableRuns, blocks: tuple[str, ...]) -> Finding | None:
     """Compares the messages until the last infection with the coupon collector's count.
 
     That count does not hold if targets are drawn without replacement within a round.
@@ -196,7 +196,7 @@ def _check_sends(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
     )
 
 
-def _check_time(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
+def _check_time(arm: ComparableRuns, blocks: tuple[str, ...]) -> Finding | None:
     """Compares the times with the reference, which only models `free` timing."""
     if arm.conditions["timing"] != "free":
         return None
@@ -211,7 +211,11 @@ def _check_time(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
 
 
 def _make_check_finding(
-    arm: Arm, part: str, unit: str, ratios: Mapping[int, Estimate], blocks: tuple[str, ...]
+    arm: ComparableRuns,
+    part: str,
+    unit: str,
+    ratios: Mapping[int, Estimate],
+    blocks: tuple[str, ...],
 ) -> Finding:
     if set(ratios) != set(arm.sizes):
         blocks = blocks or ("too few runs reached every node",)

@@ -27,7 +27,7 @@ from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.predicted_load import HAS_FAN_OUT
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import Finding
 
 ENOUGH, WITHIN, ALTOGETHER = "enough", "within c ln n rounds", "altogether"
@@ -107,7 +107,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return findings + CLAIM.not_run(*missing, because="no suitable runs of push")
 
 
-def assess_busiest_host_growth(arm: Arm) -> Finding:
+def assess_busiest_host_growth(arm: ComparableRuns) -> Finding:
     """Returns the finding on how the busiest host's messages until the last infection grow with
     N."""
     rows = arm.rows
@@ -119,7 +119,7 @@ def assess_busiest_host_growth(arm: Arm) -> Finding:
     return CLAIM.finding(ENOUGH, arm, **grown.report(predicted, unit))
 
 
-def assess(part: str, arm: Arm, c: float) -> Finding:
+def assess(part: str, arm: ComparableRuns, c: float) -> Finding:
     """Returns the finding on the most messages of any host in any run, over b ceil(c ln n)."""
     if outside := CLAIM.outside(part, arm):
         return outside
@@ -145,10 +145,10 @@ def assess(part: str, arm: Arm, c: float) -> Finding:
     )
 
 
-def _doubt_short_counts(part: str, arm: Arm, c: float) -> dict[str, Any]:
+def _doubt_short_counts(part: str, arm: ComparableRuns, c: float) -> dict[str, Any]:
     """Returns a finding's doubt and remedy if the time limit ended the counting. Such counts can
     exceed the bound, but cannot show that it is kept."""
-    runs = arm.healthy
+    runs = arm.valid_runs
     if "censored" not in runs:
         return {}
     is_short = cost_period.is_cut_short(runs)

@@ -24,7 +24,7 @@ from testbed.verdicts import rules, size_tests
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import OTHER_SOURCE, Relation
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import Finding
 
 FORM, CONSTANT, SENDS = "form", "constant", "transmissions"
@@ -105,7 +105,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return findings
 
 
-def assess(arm: Arm, part: str = CONSTANT) -> Finding:
+def assess(arm: ComparableRuns, part: str = CONSTANT) -> Finding:
     """Returns the finding on the mean time, divided by log3 N + log2 ln N."""
     times = {n: rules.mean_time(arm, n) for n in arm.sizes if n >= FROM}
     ratios = {f"N={n}": time.scaled(1 / predict_rounds(n)) for n, time in times.items()}

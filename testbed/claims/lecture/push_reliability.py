@@ -23,7 +23,7 @@ from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.predicted_load import HAS_FAN_OUT
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import Curve, Finding
 
 FORM, CONSTANT, SYNCHRONOUS = "form", "constant", "constant: synchronous"
@@ -150,7 +150,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return [*findings, *(steps or CLAIM.not_run(SYNCHRONOUS, because=because)), *outside]
 
 
-def assess(arm: Arm) -> list[Finding]:
+def assess(arm: ComparableRuns) -> list[Finding]:
     """Returns the findings on the rate at which missing nodes fall, and on the exponent of n, for
     an arm in free timing."""
     fan_out, sizes = int(arm.conditions["fan_out"]), [n for n in arm.sizes if n >= FROM]
@@ -173,7 +173,7 @@ def assess(arm: Arm) -> list[Finding]:
     ]
 
 
-def assess_synchronous(arm: Arm) -> Finding:
+def assess_synchronous(arm: ComparableRuns) -> Finding:
     """Returns the finding on the exponent of n in synchronous rounds. It is measured in the round
     after which about one node is missing."""
     if blocks := arm.blocks():
@@ -203,7 +203,7 @@ def _estimate_exponent(left: infection_curves.Floats, nodes: int, sent: float) -
 
 
 def _assess_mean_over_sizes(
-    part: str, arm: Arm, each: Mapping[int, Estimate], unit: str
+    part: str, arm: ComparableRuns, each: Mapping[int, Estimate], unit: str
 ) -> Finding:
     """Returns a part's finding on the unweighted mean of the estimates for `each` size."""
     if missing := [n for n, estimate in each.items() if not math.isfinite(estimate.value)]:
@@ -230,7 +230,7 @@ def _assess_mean_over_sizes(
     )
 
 
-def _make_missing_curve(arm: Arm, nodes: int, synchronous: bool) -> Curve:
+def _make_missing_curve(arm: ComparableRuns, nodes: int, synchronous: bool) -> Curve:
     """Returns the curve of the missing nodes over the rounds, until the formula leaves e^-2 of a
     node."""
     fan_out, n = int(arm.conditions["fan_out"]), nodes - 1

@@ -27,7 +27,7 @@ from testbed.verdicts import rules, selection
 from testbed.verdicts.claim import Choice, Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import OTHER_SOURCE, Relation
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import Curve, Finding
 
 FORM, CYCLES, TRAFFIC, TABLE = "form", "cycles", "traffic", "published"
@@ -143,7 +143,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return findings or CLAIM.not_run(FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC, because=because)
 
 
-def _assess_residues(arms: Mapping[int, Arm], size: int) -> list[Finding]:
+def _assess_residues(arms: Mapping[int, ComparableRuns], size: int) -> list[Finding]:
     """Returns the findings on the residue at one size. `arms` has an arm for each value of
     `k_counter`."""
     parts = (FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC)
@@ -185,7 +185,7 @@ def _assess_residues(arms: Mapping[int, Arm], size: int) -> list[Finding]:
     return findings
 
 
-def _assess_zero_residue(arm: Arm, k: int, size: int) -> Finding:
+def _assess_zero_residue(arm: ComparableRuns, k: int, size: int) -> Finding:
     """Returns the finding for a k at which all runs reached every node, so that the residue has no
     logarithm.
 
@@ -203,7 +203,7 @@ def _assess_zero_residue(arm: Arm, k: int, size: int) -> Finding:
     )
 
 
-def _has_claimed_options(arm: Arm) -> bool:
+def _has_claimed_options(arm: ComparableRuns) -> bool:
     wanted = {"direction": "push", "feedback": True, "interest": "coin", "connection_limit": 0}
     asked = all(arm.options.get(name) == value for name, value in wanted.items())
     return asked and arm.options.get("k_counter") in PATIENCE

@@ -51,7 +51,7 @@ from testbed.verdicts import (
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
 from testbed.verdicts.selection import (
-    Arm,
+    ComparableRuns,
     select_dissemination_arms,
     select_saturated_arms,
     select_spreading_arms,
@@ -216,11 +216,11 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         else 0.0
     )
 
-    def compare_with_baseline(arm: Arm) -> Finding:
+    def compare_with_baseline(arm: ComparableRuns) -> Finding:
         stated = user_protocols.fill_push_defaults(arm)
         return assess_slowdown(arm, next((b for b in baselines if b.matches(stated)), None))
 
-    def assess_load_while_spreading(arm: Arm) -> Finding:
+    def assess_load_while_spreading(arm: ComparableRuns) -> Finding:
         # The traces give no rate for a run that did not finish, but the core's counters do.
         lacks_rates = _list_sizes_without_rate(arm) or cut_short.count_by_size(arm)
         if arm.meets(assume.TWO_SUBNETS, assume.LOSS_AFTER_CORE) and not lacks_rates:
@@ -233,7 +233,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         same = next((c for c in counted if c.cells == arm.cells), None)
         return _assess_spreading_from_counters(arm, same, own_load)
 
-    def load_growth(arm: Arm) -> Finding:
+    def load_growth(arm: ComparableRuns) -> Finding:
         finding = constant_load.assess_constant_load(CLAIM, _GROWTH, arm)
         if PROTOCOL not in stand_in:
             return finding
@@ -262,7 +262,7 @@ def _scale_margin(margin: Interval, predicted: float) -> Interval:
     return Interval(margin.low * predicted, margin.high * predicted)
 
 
-def assess_load(arm: Arm) -> Finding:
+def assess_load(arm: ComparableRuns) -> Finding:
     """Returns the finding on whether the core's packets a round are near their prediction, pooled
     and at every size (intersection-union)."""
     expected = predicted_load.predict_core_load_by_size(arm, target_laws.NESTED)
@@ -271,7 +271,7 @@ def assess_load(arm: Arm) -> Finding:
         blocks += size_series.list_size_blocks(arm, rules.LEAST_SPAN)
     if blocks:
         return CLAIM.finding(LOAD, arm, blocks=blocks)
-    rows = load_samples.select_measured(arm.healthy)
+    rows = load_samples.select_measured(arm.valid_runs)
     watched = rows["rounds"] * rows["runs"]
     predicted = float((watched * rows["nodes"].map(expected)).sum() / watched.sum())
     predicted = round(predicted, 9)
@@ -321,7 +321,7 @@ def _find_deciding_load(
     return places[worst], *tests[worst]
 
 
-def assess_spreading(arm: Arm, own_load: float = 0.0) -> Finding:
+def assess_spreading(arm: ComparableRuns, own_load: float = 0.0) -> Finding:
     """Returns the finding on whether the core's load while a multicast spreads stays within the
     saturated load, from the senders' traces. `own_load` is the saturated load of a user's protocol,
     which may have a higher constant."""
@@ -340,7 +340,9 @@ def assess_spreading(arm: Arm, own_load: float = 0.0) -> Finding:
     )
 
 
-def _assess_spreading_from_counters(arm: Arm, counted: Arm | None, own_load: float) -> Finding:
+def _assess_spreading_from_counters(
+    arm: ComparableRuns, counted: ComparableRuns | None, own_load: float
+) -> Finding:
     """Returns the finding on the core's load while a multicast spreads, from the core's own counts
     in `counted`. `own_load` is the saturated load of a user's protocol, or 0. The senders' traces
     do not tell which datagrams get to the core of another network, or past a loss before the core.
@@ -351,7 +353,7 @@ def _assess_spreading_from_counters(arm: Arm, counted: Arm | None, own_load: flo
     if blocks := arm.blocks():
         return CLAIM.finding(SPREADING, arm, blocks=blocks)
     if counted is not None:
-        rows = counted.healthy
+        rows = counted.valid_runs
         is_short = rows["nodes"].isin(_list_sizes_without_rate(arm)) & (rows["runs"] > 0)
         rows = rows.assign(rounds=rows["rounds"].mask(is_short & (rows["rounds"] < 1), 1.0))
         counted = replace(counted, rows=rows[is_short | rows["core_packets_per_round"].notna()])
@@ -365,14 +367,14 @@ def _assess_spreading_from_counters(arm: Arm, counted: Arm | None, own_load: flo
     )
 
 
-def _list_sizes_without_rate(arm: Arm) -> list[int]:
+def _list_sizes_without_rate(arm: ComparableRuns) -> list[int]:
     """Returns the sizes at which `window_rounds` is 0, because runs last less than a round on
     average."""
     return [n for n in arm.sizes if 0 in arm.values("window_rounds", n)]
 
 
 def _compare_with_saturation(
-    arm: Arm, loads: Mapping[int, Estimate], saturation: Mapping[int, float]
+    arm: ComparableRuns, loads: Mapping[int, Estimate], saturation: Mapping[int, float]
 ) -> Finding:
     """Returns the finding on whether the loads stay within the saturated load, or else do not grow.
     `saturation` has that load by size, or 0 if it is unknown."""
@@ -405,12 +407,12 @@ def _compare_with_saturation(
     )
 
 
-def assess_time(arm: Arm) -> Finding:
+def assess_time(arm: ComparableRuns) -> Finding:
     """Returns the finding on whether the dissemination time grows like log N, by the rule of C1."""
     return CLAIM.finding(TIME, arm, **predicted_time.report_time_growth(arm, target_laws.NESTED))
 
 
-def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
+def assess_slowdown(arm: ComparableRuns, baseline: ComparableRuns | None) -> Finding:
     """Returns the finding on the time divided by that of uniform choice. The ratio is pooled over
     the sizes, and compared with the reference's."""
     if baseline is None:
@@ -459,5 +461,7 @@ def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
     )
 
 
-def _list_finite_values(arm: Arm, nodes: int, column: str = "rounds_to_all") -> list[float]:
+def _list_finite_values(
+    arm: ComparableRuns, nodes: int, column: str = "rounds_to_all"
+) -> list[float]:
     return [value for value in arm.values(column, nodes) if math.isfinite(value)]

@@ -30,7 +30,7 @@ from testbed.verdicts import selection
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import OTHER_SOURCE, Relation
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.size_series import list_size_blocks
 from testbed.verdicts.verdict import Finding
 
@@ -142,9 +142,9 @@ def _tabulate_tree_runs(tables: RunTables, place: int) -> pd.DataFrame:
     return runs.merge(cut_off_nodes.tabulate_tree_cuts(tables), on="run")
 
 
-def assess(arm: Arm) -> list[Finding]:
+def assess(arm: ComparableRuns) -> list[Finding]:
     """Returns the findings on the depth, the load and the cut-off nodes in one arm's runs."""
-    rows, k = arm.healthy, int(arm.options["k"])
+    rows, k = arm.valid_runs, int(arm.options["k"])
     blocks = arm.blocks(LEAST_RUNS) + list_size_blocks(arm, sizes=LEAST_SIZES)
     if (rows["multicasts"] < 1).any():
         blocks += ("nothing was sent between the kill and the first repair of the tree",)
@@ -167,13 +167,13 @@ def assess(arm: Arm) -> list[Finding]:
 
 
 def _assess_worst_run(
-    arm: Arm, part: str, excess: pd.Series[float], unit: str, column: str
+    arm: ComparableRuns, part: str, excess: pd.Series[float], unit: str, column: str
 ) -> Finding:
     measured = Estimate(float(excess.max()), 0.0)
-    sizes = arm.healthy.groupby("nodes")[column].max()
+    sizes = arm.valid_runs.groupby("nodes")[column].max()
     worst = {n: Estimate(float(most), 0.0) for n, most in sizes.items()}
     bound = partial(k_ary_tree.depth_bound, arity=int(arm.options["k"]))
-    below = arm.healthy.groupby("nodes")["below"].max()
+    below = arm.valid_runs.groupby("nodes")["below"].max()
     name = f"repair = {arm.options.get('repair')}"
     curves = {
         DEPTH_RUNS: make_curve(

@@ -24,7 +24,7 @@ from testbed.records.tables import RunTables
 from testbed.verdicts import predicted_load, rules, size_series
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.relation import AS_STATED, Relation
-from testbed.verdicts.selection import Arm, select_saturated_arms
+from testbed.verdicts.selection import ComparableRuns, select_saturated_arms
 from testbed.verdicts.verdict import Finding
 
 PROTOCOL = "push"
@@ -107,7 +107,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return findings or CLAIM.not_run(FORM, CONSTANT, because="no saturated run of push")
 
 
-def assess(arm: Arm, *, is_replaced: bool = False) -> list[Finding]:
+def assess(arm: ComparableRuns, *, is_replaced: bool = False) -> list[Finding]:
     """Returns two findings (measurements, from which verdicts are decided) on the runs of one
     configuration: how their core load grows with N, and its ratio to the prediction. `is_replaced`
     means that a user's protocol ran instead of push."""
@@ -143,7 +143,7 @@ def assess(arm: Arm, *, is_replaced: bool = False) -> list[Finding]:
     return [growth_finding, constant_finding]
 
 
-def _assess_growth(arm: Arm, growth: Growth) -> Finding:
+def _assess_growth(arm: ComparableRuns, growth: Growth) -> Finding:
     """Returns the finding on whether the load grows in proportion to N, whatever its constant."""
     if too_few_sizes := size_series.report_too_few_sizes(CLAIM, FORM, arm):
         return too_few_sizes
@@ -182,14 +182,14 @@ def _assess_growth(arm: Arm, growth: Growth) -> Finding:
     )
 
 
-def _describe_formula(arm: Arm) -> str:
+def _describe_formula(arm: ComparableRuns) -> str:
     if not arm.meets(*predicted_load.LECTURES_NETWORK):
         return "the prediction from routes and losses"
     lossy = any(_compute_fraction_reaching_core(arm, nodes) < 1 for nodes in arm.sizes)
     return f"b N^2 / (2 (N-1)){', adjusted for loss before the core' if lossy else ''}"
 
 
-def _compute_fraction_reaching_core(arm: Arm, nodes: int) -> float:
+def _compute_fraction_reaching_core(arm: ComparableRuns, nodes: int) -> float:
     """Returns the fraction of the packets between the two subnets that is not lost before the core.
     Both subnets send equally many."""
-    return fmean(arm.cell(nodes).reaching_core) if arm.cells else 1.0
+    return fmean(arm.cell(nodes).compute_core_fractions) if arm.cells else 1.0

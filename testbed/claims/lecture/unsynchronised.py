@@ -21,7 +21,7 @@ from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.predicted_load import HAS_FAN_OUT
 from testbed.verdicts.relation import CORRECTED, Relation
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import Curve, Finding
 
 FORM, PERIODS, MESSAGES = "form", "periods", "messages"
@@ -117,7 +117,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return findings or CLAIM.not_run(FORM, PERIODS, MESSAGES, because=because)
 
 
-def assess(arm: Arm) -> list[Finding]:
+def assess(arm: ComparableRuns) -> list[Finding]:
     """Returns the findings on an arm's growth, on its time compared with synchronous rounds, and on
     its messages."""
     predicted = predict({**arm.conditions, "sizes": arm.sizes})
@@ -153,7 +153,7 @@ def assess(arm: Arm) -> list[Finding]:
     ]
 
 
-def _make_time_curves(arm: Arm) -> tuple[Curve, ...]:
+def _make_time_curves(arm: ComparableRuns) -> tuple[Curve, ...]:
     def make_predictor(timing: str) -> Callable[[int], float]:
         return lambda n: rules.expected_time(n, {**arm.conditions, "timing": timing}).value
 

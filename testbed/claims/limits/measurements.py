@@ -11,7 +11,7 @@ from testbed.analysis.stats.estimates import Estimate
 from testbed.claims.rules import fault_tolerance
 from testbed.records.tables import RunTables
 from testbed.verdicts import infection_curves, rules, selection
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 SYNC_HOSTS, SYNC_ROUNDS = 64, 5
 BURST_HOSTS = 32
@@ -29,7 +29,7 @@ class MissingRunsError(Exception):
 class Runs:
     """The runs of one experiment, with one arm for each configuration."""
 
-    arms: Sequence[Arm]
+    arms: Sequence[ComparableRuns]
     stand_in: Mapping[str, str]
 
     @classmethod
@@ -53,7 +53,7 @@ class Runs:
     def sizes(self) -> list[int]:
         return sorted({arm.sizes[0] for arm in self.arms})
 
-    def get(self, protocol: str, nodes: int, loss_ratio: float | None = None) -> Arm:
+    def get(self, protocol: str, nodes: int, loss_ratio: float | None = None) -> ComparableRuns:
         """Returns the only arm of a configuration, or raises `MissingRunsError`."""
         found = []
         for arm in self.arms:
@@ -69,7 +69,7 @@ class Runs:
         return found[0]
 
 
-def estimate_missed(arm: Arm, rounds: float) -> Estimate:
+def estimate_missed(arm: ComparableRuns, rounds: float) -> Estimate:
     """Returns the mean number of hosts that lack the multicast after some rounds."""
     if arm.conditions["timing"] == "sync":
         rounds += 0.5  # in real time, the packets of a round arrive just after it begins
@@ -104,7 +104,7 @@ def estimate_second_half(runs: Runs, protocol: str, nodes: int) -> Estimate:
 
 def estimate_core_load(runs: Runs, nodes: int) -> Estimate:
     arm = runs.get("topology_aware", nodes)
-    return arm.core_load() if len(arm.healthy) else UNKNOWN
+    return arm.core_load() if len(arm.valid_runs) else UNKNOWN
 
 
 def estimate_latency(runs: Runs, nodes: int, protocol: str = "topology_aware") -> Estimate:

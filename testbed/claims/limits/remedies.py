@@ -16,7 +16,7 @@ from testbed.claims.limits.cases import LIMITS, Limit
 from testbed.claims.limits.measurements import LARGEST, MissingRunsError, Runs
 from testbed.records.tables import RunTables
 from testbed.verdicts import load_samples
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import CURVE_LEVEL
 
 KEY = "remedies"
@@ -29,19 +29,19 @@ class Quantity:
     metric: str
     is_relative_to_push: bool = False
 
-    def measure(self, arm: Arm, runs: Runs) -> Estimate:
+    def measure(self, arm: ComparableRuns, runs: Runs) -> Estimate:
         """Returns the mean in `arm`. `runs` has the limit's own runs, which include push."""
         mean = self._estimate_mean(arm)
         if self.is_relative_to_push:
             return estimates.ratio(mean, self._estimate_mean(runs.get("push", arm.sizes[0])))
         return mean
 
-    def _estimate_mean(self, arm: Arm) -> Estimate:
+    def _estimate_mean(self, arm: ComparableRuns) -> Estimate:
         if self.metric == "core_packets_per_round":
             # `has_memory` makes each run one sample, as for the routers and in the printed table.
-            return load_samples.estimate_core_rate(arm.healthy.assign(has_memory=True))
+            return load_samples.estimate_core_rate(arm.valid_runs.assign(has_memory=True))
         # A saturated run has a row for each round, but only its last one has the routers' counts.
-        values = arm.healthy[self.metric].dropna().to_numpy(float)
+        values = arm.valid_runs[self.metric].dropna().to_numpy(float)
         return estimates.mean(values) if len(values) > 1 else measurements.UNKNOWN
 
 
@@ -155,7 +155,7 @@ def _measure_remedy(limit: Limit, tables: Sequence[RunTables]) -> dict[str, Any]
         "with": remedy.select_runs(tables).get(remedy.protocol, remedy.nodes),
     }
     for arm in (arms["with"], *runs.arms):
-        if reasons := (*arm.blocks(), *load_samples.list_doubts(arm.healthy)):
+        if reasons := (*arm.blocks(), *load_samples.list_doubts(arm.valid_runs)):
             return {"reason": reasons[0]}
     figures: dict[str, Any] = {"effect": {}, "cost": {}}
     for name, quantity in (("effect", remedy.effect), ("cost", remedy.cost)):

@@ -13,14 +13,14 @@ from testbed.analysis.queries import streams
 from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import selection
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 PART = "several at once"
 EXPERIMENT = "several_at_once"
 REQUIRES = (assume.setting("messages", 1, text="all multicasts begin at once"),)
 
 
-def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_arms(tables: Sequence[RunTables], protocol: str) -> list[ComparableRuns]:
     """Returns a protocol's arms of streams. `rounds_to_half` and `rounds_to_all` are the means over
     the multicasts of a run."""
     frames = []

@@ -13,14 +13,14 @@ from testbed.analysis.stats.growth_classes import CONSTANT, Growth
 from testbed.analysis.theory import target_laws
 from testbed.verdicts import predicted_load, rules, size_series
 from testbed.verdicts.claim import Claim
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 _FLAT = 0.1
 """The highest predicted exponent that counts as O(1). log N has 0.25 over 16..256 nodes."""
 
 
-def assess_constant_load(claim: Claim, part: str, arm: Arm) -> Finding:
+def assess_constant_load(claim: Claim, part: str, arm: ComparableRuns) -> Finding:
     """Returns the finding on whether the core's load is O(1) in a series of saturated runs. It
     describes the load even without a verdict, unless `predicted_load.list_blocks` rejects the
     runs."""
@@ -38,7 +38,9 @@ def assess_constant_load(claim: Claim, part: str, arm: Arm) -> Finding:
     return replace(finding, shown=predicted_load.describe_core_load(growth))
 
 
-def assess_exponent(claim: Claim, part: str, arm: Arm, growth: Growth, predicted: float) -> Finding:
+def assess_exponent(
+    claim: Claim, part: str, arm: ComparableRuns, growth: Growth, predicted: float
+) -> Finding:
     """Returns the finding on whether the core's load is O(1), judged by its log-log slope over N.
     `growth` has the measured loads, and `predicted` is the slope that theory gives."""
     if not growth.has_enough_sizes:
@@ -60,7 +62,7 @@ def assess_exponent(claim: Claim, part: str, arm: Arm, growth: Growth, predicted
     )
 
 
-def add_growth_test(finding: Finding, arm: Arm, law: str) -> Finding:
+def add_growth_test(finding: Finding, arm: ComparableRuns, law: str) -> Finding:
     """Returns a finding on the growth of an arm's saturated load, which now holds only if the load
     also passes the test of a user's claim of `law`, and is refuted if that test refutes it. The
     rules for built-in protocols rely on their theory, which says nothing about a replacement."""
@@ -90,7 +92,7 @@ def add_growth_test(finding: Finding, arm: Arm, law: str) -> Finding:
 
 
 def _skip_if_network_raises_load(
-    claim: Claim, part: str, arm: Arm, growth: Growth
+    claim: Claim, part: str, arm: ComparableRuns, growth: Growth
 ) -> Finding | None:
     """Returns a skipped finding if theory itself predicts a growing load on the arm's networks;
     otherwise None. A protocol whose load is constant even there is judged as usual."""
@@ -112,7 +114,7 @@ def _skip_if_network_raises_load(
     return size_series.report_unmet_assumption(claim, part, arm, assumed, here)
 
 
-def find_highest_constant_load(arms: Sequence[Arm]) -> float:
+def find_highest_constant_load(arms: Sequence[ComparableRuns]) -> float:
     """Returns the highest saturated load at any size, among the arms whose load is shown to be
     O(1); 0 if there is no such arm."""
     judged = [predicted_load.measured_growth(arm) for arm in arms if not arm.blocks(least=1)]

@@ -20,7 +20,7 @@ from testbed.analysis.theory.target_laws import UNIFORM, Floats
 from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import infection_curves, predicted_time, rules, size_series
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.user_protocols import fill_push_defaults
 from testbed.verdicts.verdict import Finding
 
@@ -48,7 +48,7 @@ PERIODS = np.arange(0.0, 80.0)
 """The rounds at which the missing nodes of a run are counted."""
 
 
-def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_arms(tables: Sequence[RunTables], protocol: str) -> list[ComparableRuns]:
     """Returns a protocol's arms of single multicasts, with the sizes of one network joined in one
     arm. An option that the protocol lacks, such as `fan_out`, gets the lecture's value."""
     return [
@@ -59,7 +59,9 @@ def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     ]
 
 
-def find_counterpart(arm: Arm, arms: Sequence[Arm], **changed: Any) -> Arm | None:
+def find_counterpart(
+    arm: ComparableRuns, arms: Sequence[ComparableRuns], **changed: Any
+) -> ComparableRuns | None:
     """The arm on the same network that differs only in the `changed` conditions."""
     for other in arms:
         wanted = {**arm.conditions, **changed, "subnets": other.conditions["subnets"]}
@@ -69,13 +71,13 @@ def find_counterpart(arm: Arm, arms: Sequence[Arm], **changed: Any) -> Arm | Non
     return None
 
 
-def make_reference_conditions(arm: Arm) -> dict[str, Any]:
+def make_reference_conditions(arm: ComparableRuns) -> dict[str, Any]:
     """Returns an arm's conditions with `subnets` set to 2, for the reference simulation without a
     network. The number of subnets does not matter to push."""
     return {**arm.conditions, "subnets": 2}
 
 
-def predict_time_to_all(arm: Arm, nodes: int, crashed: int = 0) -> Estimate:
+def predict_time_to_all(arm: ComparableRuns, nodes: int, crashed: int = 0) -> Estimate:
     """Returns the predicted mean rounds until all living hosts have the multicast, on the arm's
     network; nan if some never get it."""
     if arm.meets(*assume.LOSS_RATIO_ONLY):
@@ -84,7 +86,7 @@ def predict_time_to_all(arm: Arm, nodes: int, crashed: int = 0) -> Estimate:
     return estimates.mean(times) if np.isfinite(times).all() else Estimate(math.nan, math.nan)
 
 
-def predict_rounds_until(left: float, arm: Arm, nodes: int, crashed: int = 0) -> float:
+def predict_rounds_until(left: float, arm: ComparableRuns, nodes: int, crashed: int = 0) -> float:
     """Returns the predicted rounds until `left` living hosts lack the multicast on average."""
     if arm.meets(*assume.LOSS_RATIO_ONLY):
         missing = rules.expected_missing(nodes, make_reference_conditions(arm), PERIODS, crashed)
@@ -105,7 +107,7 @@ def interpolate_rounds(left: float, missing: Floats) -> float:
     return float(np.interp(-math.log(left), -np.log(missing[some]), PERIODS[some], right=math.nan))
 
 
-def _sample_on_network(arm: Arm, nodes: int, crashed: int) -> Floats:
+def _sample_on_network(arm: ComparableRuns, nodes: int, crashed: int) -> Floats:
     """Returns the infection times of reference epidemics on the arm's network, a row for each."""
     round_s = predicted_time.median_round_s(arm, nodes)
     choice = UNIFORM, int(arm.conditions["fan_out"]), bool(arm.conditions["replacement"])
@@ -113,7 +115,7 @@ def _sample_on_network(arm: Arm, nodes: int, crashed: int) -> Floats:
     return sample_infection_times(arm.cell(nodes).graph, *choice, round_s, runs, crashed, sources)
 
 
-def have_same_network(one: Arm, other: Arm) -> bool:
+def have_same_network(one: ComparableRuns, other: ComparableRuns) -> bool:
     """Whether two arms ran on the same network, apart from `loss_ratio`. Their `network` texts may
     differ in just that loss, so subnets, delays and path losses are compared."""
     pairs = [(a, b) for a in one.cells for b in other.cells if a.nodes == b.nodes]
@@ -128,7 +130,7 @@ def have_same_network(one: Arm, other: Arm) -> bool:
     )
 
 
-def skip_if_network_dominates(finding: Finding, arm: Arm) -> Finding:
+def skip_if_network_dominates(finding: Finding, arm: ComparableRuns) -> Finding:
     """Returns the finding, marked as skipped if the network's delay or unequal loss puts the
     predicted factor outside the margin.
 

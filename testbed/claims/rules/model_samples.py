@@ -15,7 +15,7 @@ from testbed.simulator.oracles import reference, srm_star
 from testbed.simulator.rounds import counts, median, rumor, uniform
 from testbed.simulator.rounds.curves import InfectionCurves
 from testbed.simulator.rounds.parameters import EpidemicParameters
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 FACTOR = {"quick": 1.0, "default": 2.0, "full": 10.0}
 """The factor for the number of runs that a claim asks for, by the variant of a validation."""
@@ -59,7 +59,7 @@ class ModelSampler:
 
     def arm(
         self, runs: Mapping[int, int], protocol: str = "push", *, crashed: float = 0.0, **given: Any
-    ) -> Arm:
+    ) -> ComparableRuns:
         """Samples epidemics in synchronous rounds, and returns them as an arm. `runs` maps each
         size to its number of runs, before scaling by `factor`. `crashed` is the share of the nodes
         that are dead from the start."""
@@ -79,7 +79,7 @@ class ModelSampler:
         stated = make_conditions(protocol, **given, evidence="simulated")
         if crashed:
             stated["crashed_ratio"] = crashed
-        return Arm(str(stated.pop("protocol")), stated, rows)
+        return ComparableRuns(str(stated.pop("protocol")), stated, rows)
 
     def free(self, runs: int, **conditions: Any) -> reference.Sample:
         """Samples epidemics with unsynchronised timers. `conditions` are the arguments of

@@ -9,7 +9,7 @@ from typing import Any
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.rules import COMPLETE
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.size_tests import Reach
 from testbed.verdicts.verdict import Finding
 
@@ -17,7 +17,7 @@ REACH = "reach at one size"
 """The part that takes the place of the one on growth."""
 
 
-def judge_reach(claim: Claim, growth: str, arms: Iterable[Arm]) -> list[Finding]:
+def judge_reach(claim: Claim, growth: str, arms: Iterable[ComparableRuns]) -> list[Finding]:
     """Returns a finding on whether multicasts reach every host, for each arm that has a single size
     and meets the assumptions of the claim's part named by `growth`."""
     part = Part(
@@ -31,7 +31,7 @@ def judge_reach(claim: Claim, growth: str, arms: Iterable[Arm]) -> list[Finding]
     return [claim.finding(REACH, arm, blocks=arm.blocks(), **_report_reach(arm)) for arm in single]
 
 
-def _report_reach(arm: Arm) -> dict[str, Any]:
+def _report_reach(arm: ComparableRuns) -> dict[str, Any]:
     """Returns the fields of a finding on how many runs reached every host. If no run missed a host,
     the finding states just that, however few the runs are. Otherwise the share of the runs is
     tested, as for several sizes."""

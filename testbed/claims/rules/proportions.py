@@ -17,13 +17,13 @@ from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 from testbed.verdicts import selection
 from testbed.verdicts.claim import Claim
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 from topologies.parameters.setting_names import impairs_level
 
 
 @selection.cached_arms
-def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_arms(tables: Sequence[RunTables], protocol: str) -> list[ComparableRuns]:
     """Returns the arms of a protocol, for single multicasts and streams, with a row for each
     run."""
     frames = [
@@ -33,14 +33,16 @@ def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     return selection.group_into_arms(frames, protocol)
 
 
-def select_arms_with_fault(tables: Sequence[RunTables], protocol: str, kind: str) -> list[Arm]:
+def select_arms_with_fault(
+    tables: Sequence[RunTables], protocol: str, kind: str
+) -> list[ComparableRuns]:
     """Returns the arms of a protocol that have a fault of this kind, and healthy runs."""
     return [
-        arm for arm in select_arms(tables, protocol) if arm.has_fault(kind) and len(arm.healthy)
+        arm for arm in select_arms(tables, protocol) if arm.has_fault(kind) and len(arm.valid_runs)
     ]
 
 
-def find_manifest_cell(tables: Sequence[RunTables], arm: Arm) -> Mapping[str, Any]:
+def find_manifest_cell(tables: Sequence[RunTables], arm: ComparableRuns) -> Mapping[str, Any]:
     """Returns the manifest's entry for the first cell of an arm."""
     first = arm.rows.iloc[0]
     cells = tables[first["directory"]].manifest["experiment"]["cells"]
@@ -48,7 +50,7 @@ def find_manifest_cell(tables: Sequence[RunTables], arm: Arm) -> Mapping[str, An
     return match
 
 
-def group_by_conditions(arms: Sequence[Arm]) -> list[list[Arm]]:
+def group_by_conditions(arms: Sequence[ComparableRuns]) -> list[list[ComparableRuns]]:
     """Groups the arms that have the same evidence, timing, links and settings of `[run]`, apart
     from how long runs were observed. Within a group are the variants that a claim names together:
     protocols, options, topologies, faults, losses."""
@@ -61,7 +63,7 @@ def group_by_conditions(arms: Sequence[Arm]) -> list[list[Arm]]:
 def assess_share(
     claim: Claim,
     part: str,
-    arms: Sequence[Arm],
+    arms: Sequence[ComparableRuns],
     happened: Callable[[pd.DataFrame], pd.Series[bool]],
     *,
     predicted: float,
@@ -72,7 +74,7 @@ def assess_share(
     arms, outside = claim.split(arms, part)
     results = []
     for group in group_by_conditions(arms):
-        each = {_label_arm(arm, group): happened(arm.healthy) for arm in group}
+        each = {_label_arm(arm, group): happened(arm.valid_runs) for arm in group}
         total = Proportion(
             sum(int(values.sum()) for values in each.values()), sum(map(len, each.values()))
         )
@@ -91,7 +93,7 @@ def assess_share(
     return results + outside
 
 
-def pool_arm_fields(arms: Sequence[Arm]) -> dict[str, Any]:
+def pool_arm_fields(arms: Sequence[ComparableRuns]) -> dict[str, Any]:
     """Returns the `runs`, `voided` and `blocks` of a finding about several arms together."""
     return {
         "runs": sum(arm.runs for arm in arms),
@@ -100,7 +102,7 @@ def pool_arm_fields(arms: Sequence[Arm]) -> dict[str, Any]:
     }
 
 
-def _label_arm(arm: Arm, arms: Sequence[Arm]) -> str:
+def _label_arm(arm: ComparableRuns, arms: Sequence[ComparableRuns]) -> str:
     """Returns the conditions in which an arm differs from the others, or else its protocol."""
     every = [{**each.conditions, "options": each.options} for each in arms]
     return (

@@ -17,7 +17,7 @@ from testbed.analysis.queries.protocols import replica_agreement
 from testbed.claims.rules import proportions
 from testbed.records.tables import RunTables
 from testbed.verdicts.claim import Claim
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 type Writes = Mapping[MessageId, bytes]
@@ -32,7 +32,7 @@ def assess_final_contents(
     claim: Claim,
     part: str,
     tables: Sequence[RunTables],
-    arms: Sequence[Arm],
+    arms: Sequence[ComparableRuns],
     possible: Callable[[Writes], Iterable[int]],
     first: Callable[[MessageId, bytes], int],
 ) -> list[Finding]:

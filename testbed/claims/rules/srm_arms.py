@@ -8,7 +8,12 @@ import pandas as pd
 from testbed.analysis.queries.protocols import srm_losses
 from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
-from testbed.verdicts.selection import Arm, arm_rows, group_into_arms, tables_with_protocol
+from testbed.verdicts.selection import (
+    ComparableRuns,
+    arm_rows,
+    group_into_arms,
+    tables_with_protocol,
+)
 
 SWITCHES = ("backoff", "suppression", "randomness")
 
@@ -34,7 +39,7 @@ BY_CHANCE = (assume.NO_FAULTS, assume.LOSS_AFTER_CORE, assume.UNIFORM_LOSS)
 
 def select_shared_loss_arms(
     tables: Sequence[RunTables], protocol: str = srm_losses.PROTOCOL
-) -> list[Arm]:
+) -> list[ComparableRuns]:
     """Arms with one row for each loss that every receiver had."""
     frames = [
         _add_run_columns(srm_losses.tabulate_losses(one), one, i)
@@ -45,7 +50,7 @@ def select_shared_loss_arms(
 
 def select_lossy_link_arms(
     tables: Sequence[RunTables], protocol: str = srm_losses.PROTOCOL
-) -> list[Arm]:
+) -> list[ComparableRuns]:
     """Returns arms with one row for each multicast, from all runs in which links lose packets."""
     frames = [
         _add_run_columns(srm_losses.tabulate_multicasts(one), one, place)
@@ -63,13 +68,13 @@ def _add_run_columns(rows: pd.DataFrame, tables: RunTables, place: int) -> pd.Da
     return rows.merge(runs, on="run")
 
 
-def has_standard_mechanisms(arm: Arm, *, but: str = "") -> bool:
+def has_standard_mechanisms(arm: ComparableRuns, *, but: str = "") -> bool:
     """Whether an arm runs SRM with fixed timers, and with backoff, suppression and randomness on.
     If `but` names one of these three, that one must be off."""
     off = {name for name in SWITCHES if not arm.options.get(name, True)}
     return arm.options.get("timers") == "fixed" and off == ({but} if but else set())
 
 
-def has_late_repairs(arm: Arm) -> bool:
+def has_late_repairs(arm: ComparableRuns) -> bool:
     """Whether repairs come late enough for several backoffs."""
     return float(arm.options["d1"]) > srm_losses.LATE and not arm.options["log_repair"]

@@ -22,7 +22,7 @@ from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import load_samples, predicted_load, rules
 from testbed.verdicts.claim import Claim, Part
-from testbed.verdicts.selection import Arm, select_saturated_arms
+from testbed.verdicts.selection import ComparableRuns, select_saturated_arms
 from testbed.verdicts.size_series import list_size_blocks
 from testbed.verdicts.verdict import Finding
 from topologies.graph import Graph
@@ -118,7 +118,9 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return findings
 
 
-def _collect_link_counts(arm: Arm, choice: str, tables: Sequence[RunTables]) -> pd.DataFrame:
+def _collect_link_counts(
+    arm: ComparableRuns, choice: str, tables: Sequence[RunTables]
+) -> pd.DataFrame:
     """Returns an arm's healthy rows of the table `links`, with the added columns `directory`,
     `nodes` and the predicted `rate`."""
     frames = []
@@ -138,7 +140,7 @@ def _collect_link_counts(arm: Arm, choice: str, tables: Sequence[RunTables]) -> 
     return pd.concat(frames) if frames else pd.DataFrame()
 
 
-def assess(arm: Arm, choice: str, counts: pd.DataFrame) -> list[Finding]:
+def assess(arm: ComparableRuns, choice: str, counts: pd.DataFrame) -> list[Finding]:
     """Returns the findings on the load of every link, and on the growth of the busiest link's load.
     `choice` is "uniform" or "topology-aware"; `counts` is from `_collect_link_counts`."""
     if blocks := arm.blocks(least=1):
@@ -146,7 +148,7 @@ def assess(arm: Arm, choice: str, counts: pd.DataFrame) -> list[Finding]:
     return [_assess_every_link(arm, counts), _assess_busiest_link_growth(arm, choice, counts)]
 
 
-def _assess_every_link(arm: Arm, counts: pd.DataFrame) -> Finding:
+def _assess_every_link(arm: ComparableRuns, counts: pd.DataFrame) -> Finding:
     """Returns the finding on whether each link carries its predicted load. Support needs all
     directions within the margin (intersection-union), and refutation one outside (Bonferroni)."""
     ratios = {
@@ -182,7 +184,7 @@ def _estimate_ratio_to_prediction(rows: pd.DataFrame) -> Estimate:
     )
 
 
-def _assess_busiest_link_growth(arm: Arm, choice: str, counts: pd.DataFrame) -> Finding:
+def _assess_busiest_link_growth(arm: ComparableRuns, choice: str, counts: pd.DataFrame) -> Finding:
     if blocks := list_size_blocks(arm):
         return CLAIM.finding(choice, arm, blocks=blocks)
     measured, predicted = {}, []

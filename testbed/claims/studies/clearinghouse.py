@@ -21,7 +21,7 @@ from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import selection
 from testbed.verdicts.claim import Claim, Part
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 MAIL, BACKUP = "mail alone", "backup"
@@ -130,7 +130,12 @@ def predict() -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
     arms = proportions.select_arms(tables, protocol)
-    backed, mailed, deleted, kept = list[Arm](), list[Arm](), list[Arm](), list[Arm]()
+    backed, mailed, deleted, kept = (
+        list[ComparableRuns](),
+        list[ComparableRuns](),
+        list[ComparableRuns](),
+        list[ComparableRuns](),
+    )
     for arm in arms:
         if arm.has_fault("partition"):
             (
@@ -154,13 +159,13 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return [*findings, *CLAIM.not_run(*missing, because=f"no suitable runs of {protocol}")]
 
 
-def _assess_mail(arms: Sequence[Arm]) -> list[Finding]:
+def _assess_mail(arms: Sequence[ComparableRuns]) -> list[Finding]:
     arms, findings = CLAIM.split(arms, MAIL)
     for arm in arms:
-        if len(arm.healthy) < 2:
+        if len(arm.valid_runs) < 2:
             continue
-        left_out = estimates.mean(arm.healthy["residue"])
-        nodes = arm.healthy["nodes"].iloc[0]
+        left_out = estimates.mean(arm.valid_runs["residue"])
+        nodes = arm.valid_runs["nodes"].iloc[0]
         others = (nodes - 1) / nodes * float(arm.conditions["loss_ratio"])
         unit = "fraction of nodes missed, divided by the loss ratio"
         share = left_out.scaled(1 / others)
@@ -168,7 +173,7 @@ def _assess_mail(arms: Sequence[Arm]) -> list[Finding]:
     return findings
 
 
-def _assess_wrong_replicas(part: str, arms: Sequence[Arm], metric: str) -> list[Finding]:
+def _assess_wrong_replicas(part: str, arms: Sequence[ComparableRuns], metric: str) -> list[Finding]:
     """Returns findings on the share of the runs that end with a wrong replica (`metric` above
     0)."""
 
@@ -197,7 +202,7 @@ def _assess_long_distance_link(tables: Sequence[RunTables], protocol: str) -> li
     return findings
 
 
-def select_anti_entropy_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_anti_entropy_arms(tables: Sequence[RunTables], protocol: str) -> list[ComparableRuns]:
     """Arms in which nodes compare replicas and nothing else spreads updates, with a row for each
     batch."""
     having = selection.tables_with_protocol(tables, protocol)
@@ -209,23 +214,25 @@ def select_anti_entropy_arms(tables: Sequence[RunTables], protocol: str) -> list
     ]
 
 
-def distance_power(arm: Arm) -> float:
+def distance_power(arm: ComparableRuns) -> float:
     return float(arm.options["distance_power"])
 
 
-def load(arm: Arm) -> Estimate:
+def load(arm: ComparableRuns) -> Estimate:
     """Packets at the core router per round and run."""
     return arm.core_load()
 
 
-def expected_load(tables: Sequence[RunTables], arm: Arm) -> float:
+def expected_load(tables: Sequence[RunTables], arm: ComparableRuns) -> float:
     """Calls per round that cross the core router."""
     graph = arm.cells[0].graph
     groups = [[*map(len, graph.groups(host.node))] for host in graph.hosts]
     return sum(far_share(each, distance_power(arm)) for each in groups)
 
 
-def _make_ratio_finding(part: str, arm: Arm, measured: Estimate, unit: str, *notes: str) -> Finding:
+def _make_ratio_finding(
+    part: str, arm: ComparableRuns, measured: Estimate, unit: str, *notes: str
+) -> Finding:
     blocks = arm.blocks(least=1)
     return CLAIM.finding(
         part, arm, predicted=1.0, measured=measured, unit=unit, blocks=blocks, notes=notes

@@ -15,7 +15,7 @@ from testbed.verdicts import assumptions as assume
 from testbed.verdicts import size_series
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.selection import (
-    Arm,
+    ComparableRuns,
     select_dissemination_arms,
     select_saturated_arms,
 )
@@ -85,12 +85,12 @@ CLAIM = Claim(
 )
 
 
-def _assess_push_load(arm: Arm) -> Finding:
+def _assess_push_load(arm: ComparableRuns) -> Finding:
     form, _ = uniform_core_load.assess(arm)
     return form
 
 
-def _assess_aware_load(arm: Arm) -> Finding:
+def _assess_aware_load(arm: ComparableRuns) -> Finding:
     return constant_load.assess_constant_load(CLAIM, _AWARE_LOAD, arm)
 
 
@@ -116,7 +116,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return findings
 
 
-def _adopt_finding(finding: Finding, part: str, arm: Arm) -> Finding:
+def _adopt_finding(finding: Finding, part: str, arm: ComparableRuns) -> Finding:
     """Returns another claim's finding as one on this part. Its first note describes the network,
     for the heading of the main results."""
     return replace(

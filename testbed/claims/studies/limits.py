@@ -127,7 +127,7 @@ def _report(part: str, measured: Estimate, runs: Runs, control: Runs, **fields: 
     doubts: list[str] = []
     for arm in (*runs.arms, *control.arms):
         blocks += arm.blocks()
-        doubts += load_samples.list_doubts(arm.healthy)
+        doubts += load_samples.list_doubts(arm.valid_runs)
     if not (blocks or math.isfinite(measured.value)):
         blocks.append("some runs ended too early to measure this")
     if blocks:

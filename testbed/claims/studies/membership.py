@@ -19,7 +19,7 @@ from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import selection
 from testbed.verdicts.claim import Claim, Part
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 KNOWN, FALSE, CONSTANT, LINEAR = "deaths", "false alarms", "swim load", "cassandra load"
@@ -148,7 +148,9 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         unit="fraction of the runs in which all members know of the death",
     )
     findings += [
-        _assess_false_alarms(arm) for arm in with_deaths if (arm.healthy["nodes"] >= FROM).sum() > 1
+        _assess_false_alarms(arm)
+        for arm in with_deaths
+        if (arm.valid_runs["nodes"] >= FROM).sum() > 1
     ]
     for part, name in zip((CONSTANT, LINEAR), names, strict=True):
         findings += [
@@ -161,7 +163,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return [*findings, *CLAIM.not_run(*missing, because=because)]
 
 
-def select_load_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_load_arms(tables: Sequence[RunTables], protocol: str) -> list[ComparableRuns]:
     """Returns a protocol's arms in which a member is killed, with a row for each count of the core
     router."""
     frames = [selection.arm_rows(metrics.per_batch(t), t, i) for i, t in enumerate(tables)]
@@ -174,18 +176,18 @@ def select_load_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     ]
 
 
-def _has_deaths(arm: Arm) -> bool:
-    return bool(arm.healthy["seconds_to_conviction"].notna().any())
+def _has_deaths(arm: ComparableRuns) -> bool:
+    return bool(arm.valid_runs["seconds_to_conviction"].notna().any())
 
 
 def _is_death_known_to_all(runs: pd.DataFrame) -> pd.Series[bool]:
     return runs["seconds_to_conviction"] < math.inf
 
 
-def _assess_false_alarms(arm: Arm) -> Finding:
+def _assess_false_alarms(arm: ComparableRuns) -> Finding:
     """Returns the finding on how often a member takes a living one for dead, in all runs with at
     least `FROM` members."""
-    runs = arm.healthy[arm.healthy["nodes"] >= FROM]
+    runs = arm.valid_runs[arm.valid_runs["nodes"] >= FROM]
     pairs = runs["nodes"] * (runs["nodes"] - 1)
     return CLAIM.finding(
         FALSE,
@@ -197,7 +199,7 @@ def _assess_false_alarms(arm: Arm) -> Finding:
     )
 
 
-def _assess_load_growth(part: str, arm: Arm) -> Finding:
+def _assess_load_growth(part: str, arm: ComparableRuns) -> Finding:
     """Judges how the load of a member grows with the group."""
     blocks = arm.blocks(least=2)
     if blocks:

@@ -22,7 +22,7 @@ from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import rules, selection
 from testbed.verdicts.claim import Claim, Part
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 Measure = Callable[[pd.DataFrame], "pd.Series[float]"]
@@ -133,13 +133,13 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         findings += outside
         for group in selection.group_comparable_arms(arms, but=("kill nodes",)):
             arm = _merge_arms(group)
-            if len(arm.healthy) > 1:
+            if len(arm.valid_runs) > 1:
                 findings.append(
                     CLAIM.finding(
                         part,
                         arm,
                         predicted=1.0,
-                        measured=estimates.mean(measure(arm.healthy)),
+                        measured=estimates.mean(measure(arm.valid_runs)),
                         unit=unit,
                         blocks=arm.blocks(),
                         notes=(_describe_means(group, measure),),
@@ -155,7 +155,9 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return findings
 
 
-def _assess_deliveries_under_loss(part: str, arms: Sequence[Arm], loss: float) -> list[Finding]:
+def _assess_deliveries_under_loss(
+    part: str, arms: Sequence[ComparableRuns], loss: float
+) -> list[Finding]:
     """Returns a finding on the delivery ratio of each arm of streams on lossy links. `loss` is the
     ratio that the part assumes."""
     findings = []
@@ -163,15 +165,17 @@ def _assess_deliveries_under_loss(part: str, arms: Sequence[Arm], loss: float) -
         if arm.meets(assume.NO_LOSS_ON_LINKS) or arm.rows["kind"].iloc[0] != "stream":
             continue
         finding = partial(CLAIM.finding, part, arm, predicted=1.0, blocks=arm.blocks())
-        if len(arm.healthy) < 2:
+        if len(arm.valid_runs) < 2:
             findings.append(finding())
             continue
         unit = f"fraction of the nodes that get a multicast at {loss:.0%} loss"
-        findings.append(finding(measured=estimates.mean(arm.healthy["delivery_ratio"]), unit=unit))
+        findings.append(
+            finding(measured=estimates.mean(arm.valid_runs["delivery_ratio"]), unit=unit)
+        )
     return findings or CLAIM.not_run(part, because=f"no streams with {loss:.0%} loss and no faults")
 
 
-def get_killed_share(arm: Arm) -> float | None:
+def get_killed_share(arm: ComparableRuns) -> float | None:
     """Returns the share of the nodes that die before the first multicast of a stream, or None if no
     such fault was planned."""
     if len(arm.faults) != 1 or arm.rows["kind"].iloc[0] != "stream":
@@ -192,7 +196,7 @@ def _get_final_delivery_ratio(runs: pd.DataFrame) -> pd.Series[float]:
     return runs["final_delivery_ratio"]
 
 
-def _merge_arms(arms: Sequence[Arm]) -> Arm:
+def _merge_arms(arms: Sequence[ComparableRuns]) -> ComparableRuns:
     """Joins the runs with all shares of dead nodes in one arm."""
     killed = [get_killed_share(arm) for arm in arms]
     conditions = {**arms[0].conditions, "faults": f"kill {', '.join(map(str, killed))} at_round 0"}
@@ -200,7 +204,9 @@ def _merge_arms(arms: Sequence[Arm]) -> Arm:
     return replace(arms[0], rows=rows, conditions=conditions)
 
 
-def _describe_means(arms: Sequence[Arm], measure: Measure) -> str:
+def _describe_means(arms: Sequence[ComparableRuns], measure: Measure) -> str:
     """Returns a note with the measure's mean for each share of dead nodes."""
-    means = {get_killed_share(arm): measure(arm.healthy).mean() for arm in arms if len(arm.healthy)}
+    means = {
+        get_killed_share(arm): measure(arm.valid_runs).mean() for arm in arms if len(arm.valid_runs)
+    }
     return ", ".join(f"{share:.0%} dead: {mean:.3f}" for share, mean in means.items())

@@ -27,7 +27,7 @@ from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import rules, selection
 from testbed.verdicts.claim import Claim, Part
-from testbed.verdicts.selection import Arm, arm_rows
+from testbed.verdicts.selection import ComparableRuns, arm_rows
 from testbed.verdicts.verdict import ALPHA, Finding
 
 BETWEEN, DISTRIBUTION = "in between", "distribution"
@@ -130,7 +130,7 @@ def _assess_histograms(
     blocks = {
         text: None
         for one, cell in histograms
-        for text in Arm(protocol, {}, arm_rows(cell.runs, one, 0)).blocks()
+        for text in ComparableRuns(protocol, {}, arm_rows(cell.runs, one, 0)).blocks()
     }
     frame: dict[str, Any] = {
         "conditions": _merge_conditions(protocol, cells) | {"evidence": evidence},

@@ -15,7 +15,7 @@ from testbed.claims.rules import proportions
 from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts.claim import Claim, Part
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 ALMOST, HUMPS, SAVED, AWAKE = "almost all", "two humps", "broadcasts", "awake"
@@ -132,17 +132,17 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return [*findings, *outside, *cut_off, *CLAIM.not_run(*missing, because=because)]
 
 
-def _filter_by_options(arms: Sequence[Arm], **options: float) -> list[Arm]:
+def _filter_by_options(arms: Sequence[ComparableRuns], **options: float) -> list[ComparableRuns]:
     """Returns the arms that have these options, and healthy runs."""
     return [
         arm
         for arm in arms
-        if len(arm.healthy)
+        if len(arm.valid_runs)
         and all(arm.options.get(name) == value for name, value in options.items())
     ]
 
 
-def _assess_almost_all_reached(part: str, arms: Sequence[Arm]) -> list[Finding]:
+def _assess_almost_all_reached(part: str, arms: Sequence[ComparableRuns]) -> list[Finding]:
     return proportions.assess_share(
         *(CLAIM, part, arms, lambda runs: runs["reach"] >= NEARLY),
         predicted=1.0,
@@ -156,8 +156,8 @@ def _is_between_humps(runs: pd.DataFrame) -> pd.Series[bool]:
 
 def _assess_mean_difference(
     part: str,
-    ones: Sequence[Arm],
-    others: Sequence[Arm],
+    ones: Sequence[ComparableRuns],
+    others: Sequence[ComparableRuns],
     column: str,
     unit: str,
     sign: int = 1,
@@ -168,7 +168,7 @@ def _assess_mean_difference(
     for group in proportions.group_by_conditions(ones):
         alike = [a for a in others if len(proportions.group_by_conditions([group[0], a])) == 1]
         samples = [
-            pd.concat([arm.healthy[column] for arm in arms]) for arms in (group, alike) if arms
+            pd.concat([arm.valid_runs[column] for arm in arms]) for arms in (group, alike) if arms
         ]
         if len(samples) == 2 and min(map(len, samples)) > 1:
             difference = estimates.combine(

@@ -16,7 +16,7 @@ from testbed.claims.rules import proportions, replica_contents
 from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts.claim import Claim, Part
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 ORDER, APPLIED, GROWS, PURGED = "one order", "applied", "dead replica", "returned replica"
@@ -94,7 +94,7 @@ def predict() -> dict[str, float]:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     killed = proportions.select_arms_with_fault(tables, stand_in.get(PROTOCOL, PROTOCOL), "kill")
-    arms, outside = CLAIM.split([arm for arm in killed if len(arm.healthy) > 1])
+    arms, outside = CLAIM.split([arm for arm in killed if len(arm.valid_runs) > 1])
 
     def have_one_order(runs: pd.DataFrame) -> pd.Series[bool]:
         return runs["different_orders"] == 1
@@ -104,7 +104,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         predicted=1.0,
         unit="fraction of runs in which all replicas apply one order",
     )
-    back = [arm for arm in arms if not arm.healthy["faulty"].map(len).any()]
+    back = [arm for arm in arms if not arm.valid_runs["faulty"].map(len).any()]
     if back:
         findings += replica_contents.assess_final_contents(
             CLAIM,
@@ -117,8 +117,8 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
             lambda id, payload: replica_contents.compute_checksum([_parse_item(id, payload)]),
         )
     for arm in arms:
-        part = GROWS if arm.healthy["faulty"].map(len).all() else PURGED
-        kept = estimates.mean(arm.healthy["log_length"]).scaled(
+        part = GROWS if arm.valid_runs["faulty"].map(len).all() else PURGED
+        kept = estimates.mean(arm.valid_runs["log_length"]).scaled(
             1 / count_updates_since_failure(tables, arm)
         )
         unit = "updates in a log at the end, divided by those since the failure"
@@ -136,7 +136,7 @@ def _parse_item(id: MessageId, payload: bytes) -> tuple[bytes, bytes]:
     return key, value or b""
 
 
-def count_updates_since_failure(tables: Sequence[RunTables], arm: Arm) -> int:
+def count_updates_since_failure(tables: Sequence[RunTables], arm: ComparableRuns) -> int:
     """Returns the number of updates in a run after its first fault."""
     cell = arm.cells[0]
     run, at_s = cell.run, cell.faults[0].at_s or 0.0

@@ -17,7 +17,7 @@ from testbed.claims.rules import proportions
 from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts.claim import Claim, Part
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 MISLED, BUSY, CHECKED = "no checksum", "traffic", "checksum"
@@ -127,12 +127,12 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     ]
 
 
-def _assess_traffic_after_flip(arms: Sequence[Arm]) -> list[Finding]:
+def _assess_traffic_after_flip(arms: Sequence[ComparableRuns]) -> list[Finding]:
     findings = []
     for arm in arms:
         limit = arm.options["news_limit"]
-        if limit and len(arm.healthy) > 1:
-            sent = estimates.mean(arm.healthy["data_after_flip"]).scaled(1 / limit)
+        if limit and len(arm.valid_runs) > 1:
+            sent = estimates.mean(arm.valid_runs["data_after_flip"]).scaled(1 / limit)
             unit = "news sent after the flip, divided by the limit"
             blocks = arm.blocks(least=1)
             findings.append(

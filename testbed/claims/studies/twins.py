@@ -31,13 +31,17 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
-from testbed.analysis.queries.same_records import TWINS_SKIP, compare_records, is_twins_skip
+from testbed.analysis.queries.same_records import (
+    VIRTUAL_TIME_TWIN_EXPERIMENT,
+    compare_records,
+    is_twins_skip,
+)
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.records.tables import RunTables
 from testbed.verdicts import cut_short, rules
 from testbed.verdicts.claim import Claim, Part
-from testbed.verdicts.selection import LEAST_RUNS, Arm, select_dissemination_arms
+from testbed.verdicts.selection import MIN_RUNS_PER_CELL, ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import ALPHA, Finding, Verdict
 
 Floats = NDArray[np.float64]
@@ -123,7 +127,7 @@ _SAME_RECORDS = Part(
     "every router and link counter. Rationale: with this clock the seed decides everything, so one "
     "run that differs fails",
     check=True,
-    experiments=(TWINS_SKIP,),
+    experiments=(VIRTUAL_TIME_TWIN_EXPERIMENT,),
 )
 
 
@@ -166,8 +170,8 @@ CLAIM = Claim(
     "method",
     expect=("equal, except that times are 1% longer on hosts",),
     family="twins",
-    experiments=("twins", "twins_queues", TWINS_SKIP),
-    simulated={"twins": 2, "twins_queues": 2, TWINS_SKIP: 1},
+    experiments=("twins", "twins_queues", VIRTUAL_TIME_TWIN_EXPERIMENT),
+    simulated={"twins": 2, "twins_queues": 2, VIRTUAL_TIME_TWIN_EXPERIMENT: 1},
 )
 
 
@@ -234,7 +238,7 @@ def _judge_distributions(tables: Sequence[RunTables], stand_in: Mapping[str, str
     ]
 
 
-def pair_with_twins(arms: Sequence[Arm]) -> list[tuple[Arm, Arm]]:
+def pair_with_twins(arms: Sequence[ComparableRuns]) -> list[tuple[ComparableRuns, ComparableRuns]]:
     """Each arm on hosts, with its simulated twin."""
     twins = [arm for arm in arms if arm.conditions["evidence"] == SIMULATED]
     return [
@@ -246,7 +250,9 @@ def pair_with_twins(arms: Sequence[Arm]) -> list[tuple[Arm, Arm]]:
     ]
 
 
-def _compare_cells(statistic: Statistic, pairs: Sequence[tuple[Arm, Arm]]) -> list[Cell]:
+def _compare_cells(
+    statistic: Statistic, pairs: Sequence[tuple[ComparableRuns, ComparableRuns]]
+) -> list[Cell]:
     """Compares a statistic between hosts and simulation, for each size and loss in which enough
     runs finished."""
     found = []
@@ -255,7 +261,7 @@ def _compare_cells(statistic: Statistic, pairs: Sequence[tuple[Arm, Arm]]) -> li
             mine, other = (
                 _keep_finite(each.values(statistic.metric, nodes)) for each in (arm, twin)
             )
-            if min(len(mine), len(other)) >= LEAST_RUNS:
+            if min(len(mine), len(other)) >= MIN_RUNS_PER_CELL:
                 found.append(
                     Cell(
                         nodes=nodes,
@@ -289,7 +295,10 @@ def _adjust_p_values(cells: Mapping[str, Sequence[Cell]]) -> dict[str, list[Cell
 
 
 def _assess_statistic(
-    part: str, statistic: Statistic, pairs: Sequence[tuple[Arm, Arm]], cells: Sequence[Cell]
+    part: str,
+    statistic: Statistic,
+    pairs: Sequence[tuple[ComparableRuns, ComparableRuns]],
+    cells: Sequence[Cell],
 ) -> Finding:
     if not pairs:
         protocol = part.partition(":")[0]
@@ -310,7 +319,9 @@ def _assess_statistic(
     for pair in pairs:
         blocks += [text for arm in pair for text in cut_short.list_reasons(arm, statistic.metric)]
     if wanting := sum(len(arm.sizes) for arm, _ in pairs) - len(cells):
-        blocks.append(f"{wanting} cells have fewer than {LEAST_RUNS} runs that reached every node")
+        blocks.append(
+            f"{wanting} cells have fewer than {MIN_RUNS_PER_CELL} runs that reached every node"
+        )
     if blocks:
         return replace(frame, blocks=tuple(blocks))
     missed = [sum(len(pair[side].unfinished) for pair in pairs) for side in (0, 1)]
@@ -335,7 +346,7 @@ def _assess_statistic(
     )
 
 
-def _assess_replays(part: str, every_arm: Sequence[Arm]) -> Finding:
+def _assess_replays(part: str, every_arm: Sequence[ComparableRuns]) -> Finding:
     arms = [arm for arm in every_arm if "replay" in arm.rows and arm.rows["replay_rounds"].count()]
     if not arms:
         because = (
@@ -343,15 +354,15 @@ def _assess_replays(part: str, every_arm: Sequence[Arm]) -> Finding:
             "with free timing, small payloads and no impairment other than loss"
         )
         return CLAIM.not_run(part, because=because)[0]
-    runs = pd.concat([arm.healthy for arm in arms]).dropna(subset="replay_rounds")
+    runs = pd.concat([arm.valid_runs for arm in arms]).dropna(subset="replay_rounds")
     blocks = tuple(dict.fromkeys(text for arm in arms for text in arm.blocks()))
     timed = runs[np.isfinite(runs["rounds_to_all"])]
     differing = runs.loc[runs["replay"] == DIFFERENT, "run"].tolist()
-    if differing and not blocks and len(timed) < LEAST_RUNS:
+    if differing and not blocks and len(timed) < MIN_RUNS_PER_CELL:
         return _fail_for_differing_runs(CLAIM.finding(part, arms[0], runs=len(runs)), differing)
     if not differing:
         blocks += tuple(text for arm in arms for text in cut_short.list_reasons(arm))
-    if blocks or len(timed) < LEAST_RUNS:
+    if blocks or len(timed) < MIN_RUNS_PER_CELL:
         return CLAIM.finding(part, arms[0], blocks=blocks or (f"only {len(timed)} finished runs",))
     longer = estimates.mean(timed["rounds_to_all"] - timed["replay_rounds"])
     longer = longer.scaled(1 / timed["replay_rounds"].mean())
@@ -373,7 +384,8 @@ def _assess_replays(part: str, every_arm: Sequence[Arm]) -> Finding:
 
 
 def _assess_records(tables: Sequence[RunTables]) -> Finding | None:
-    """Compares the runs of `TWINS_SKIP` on hosts with the simulated runs of the same seeds."""
+    """Compares the runs of `VIRTUAL_TIME_TWIN_EXPERIMENT` on hosts with the simulated runs of the
+    same seeds."""
     simulated = [each for each in tables if each.manifest["evidence"] == SIMULATED]
     hosts = [each for each in tables if each.manifest["evidence"] != SIMULATED]
     if any(boot.get("random_loss") for each in hosts for boot in each.manifest["boots"]):
@@ -410,7 +422,7 @@ def _fail_for_differing_runs(finding: Finding, runs: Sequence[int]) -> Finding:
     return replace(finding, p_support=1.0, p_refute=0.0, refutation=why)
 
 
-def _pool_conditions(finding: Finding, arms: Sequence[Arm]) -> dict[str, Any]:
+def _pool_conditions(finding: Finding, arms: Sequence[ComparableRuns]) -> dict[str, Any]:
     losses = sorted({float(arm.conditions["loss_ratio"]) for arm in arms})
     return {**finding.conditions, "evidence": "emulated and simulated", "loss_ratio": losses}
 

@@ -19,7 +19,7 @@ from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import rules, selection
 from testbed.verdicts.claim import Claim, Part
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import Finding
 
 COMPLETE, SAVED = "every server", "CHECK"
@@ -89,7 +89,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
             *(
                 CLAIM,
                 COMPLETE,
-                [arm for arm in proportions.select_arms(tables, name) if len(arm.healthy)],
+                [arm for arm in proportions.select_arms(tables, name) if len(arm.valid_runs)],
             ),
             _is_fully_delivered,
             predicted=1.0,
@@ -114,7 +114,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return [*findings, *CLAIM.not_run(*missing, because=because)]
 
 
-def select_load_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_load_arms(tables: Sequence[RunTables], protocol: str) -> list[ComparableRuns]:
     """Returns the arms of a program, with a row for each count of the core router."""
     frames = [
         selection.arm_rows(metrics.per_batch(t), t, i)

@@ -158,7 +158,7 @@ class AgentControl:
             meanwhile()
             self.listen(POLL_INTERVAL_S if self._hang_detector.is_unconfirmed(process, SKIP) else 0)
 
-    def settlements(self, timeout_s: float) -> list[tuple[int, int]]:
+    def take_settled_nodes(self, timeout_s: float) -> list[tuple[int, int]]:
         """Returns (run, node) for each node that has *settled* since the last call: it has
         delivered, or declared lost, every multicast of a stream."""
         self.listen(timeout_s)

@@ -143,7 +143,9 @@ class FaultInjector:
             # `quiet` means that no partition, link failure or loss fault is in force.
             self._session.rules.add_partition(fault, sides, alone=self.state.quiet)
             self.state.add_sides(fault, sides)
-        self._execute_steps([Step(self.seconds(), do, tuple(nodes), fault, lifts=do in ENDS)])
+        self._execute_steps(
+            [Step(self.seconds(), do, tuple(nodes), fault, ends_other_faults=do in ENDS)]
+        )
         return self._executed[-1][0]
 
     def end(self, *, revives: bool = True) -> None:
@@ -151,7 +153,7 @@ class FaultInjector:
         weather fault has delayed. If `revives` is false, killed agents stay down until
         `Session.restart_all`."""
         self._switch_host_links(sorted(self.state.down), up=True)
-        for name in sorted(self.state.severed):
+        for name in sorted(self.state.down_links):
             self._switch_router_link(name, up=True)
         self._session.detours.switch(frozenset(), frozenset())
         # `cuts` and `lossy` are the numbers of the partitions and loss faults in force.
@@ -184,7 +186,7 @@ class FaultInjector:
             router_links = [key for key in changed if isinstance(key, str)]
             if changed or not step.effect:  # otherwise another fault has this effect already
                 self._execute_step(step, numbers, router_links)
-            if self._session.skipping:  # the next step may change the routers at once
+            if self._session.virtual_time_fleet:  # the next step may change the routers at once
                 self._session.await_commands()
             self._record_step(step, numbers, began_ns)
 

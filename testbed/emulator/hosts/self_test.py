@@ -23,7 +23,7 @@ from testbed.emulator.routing.multicast import Multicast
 from testbed.errors import TestbedError
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.sampling import FaultSampler
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from topologies import catalog
 
 GRAPH = catalog.build("two_subnets", hosts=2)
@@ -77,9 +77,9 @@ def multicast() -> None:
 def run() -> None:
     """Sends a multicast from one host to another, and accounts for all datagrams."""
     options = {"fan_out": 1, "retention": "forever"}
-    # An `Order` holds the parameters of one run. This is run 1 with seed 1, in which node 0
+    # This is run 1 with seed 1, in which node 0
     # multicasts and each node has its own round timer of 0.1 s.
-    order = Order(1, 1, "push", options, "free", 0.1, [0], payload_bytes=64)
+    order = StartCommand(1, 1, "push", options, "free", 0.1, [0], payload_bytes=64)
     with (
         tempfile.TemporaryDirectory(prefix="trace-", dir="/run") as trace,
         Session(GRAPH, ["push"], Path(trace)) as session,

@@ -8,7 +8,7 @@ from testbed.emulator.hosts.shared_processes import SharedProcesses, sleep_brief
 from testbed.experiment.plan.void_reasons import FAILED, VoidReason
 from topologies.graph import Graph
 
-OVERTAKEN = VoidReason(
+DELIVERED_TOO_LATE = VoidReason(
     "the kernel delivered a datagram that had already been counted as lost; this machine needs "
     "clock = real"
 )
@@ -42,7 +42,7 @@ class SkippingFleet(SharedProcesses):
         for report in super().reports():
             kind = report["is"]
             if kind == "overtaken":
-                self.failure = OVERTAKEN
+                self.failure = DELIVERED_TOO_LATE
             elif kind == "standstill":
                 self.failure = self.failure or _describe_standstill(report["events"])
             elif kind == "skipping":

@@ -12,7 +12,7 @@ from pathlib import Path
 from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
 from testbed.emulator.kernel.netlink import NetlinkError
 from testbed.emulator.network import Network
-from testbed.emulator.network.links import channel_of
+from testbed.emulator.network.links import open_netlink_socket
 from testbed.errors import TestbedError, UsageError
 from topologies.graph import Graph
 
@@ -38,7 +38,7 @@ def set_algorithm(net: Network, graph: Graph, name: str, *, also_local: bool = F
 def set_on_local_routes(net: Network, name: str) -> None:
     for host in net.hosts:
         addresses = _LOOPBACK, rtnetlink.Address(host.IP())
-        with channel_of(host) as channel:
+        with open_netlink_socket(host) as channel:
             channel.ask([rtnetlink.local_route(address, name) for address in addresses])
 
 
@@ -51,7 +51,7 @@ def set_on_routes(net: Network, graph: Graph, name: str) -> None:
             gateways[subnet.prefix] = None
         for host in (net[each.name] for each in graph.hosts_of(subnet.name)):
             intf = host.defaultIntf()
-            with channel_of(host) as channel:
+            with open_netlink_socket(host) as channel:
                 index = rtnetlink.get_link(channel, intf.name).index
                 routes = [
                     rtnetlink.route(prefix, via, index, intf.name, congestion_control=name)

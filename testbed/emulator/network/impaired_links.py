@@ -19,7 +19,7 @@ from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.network import cleanup
 from testbed.emulator.network.carrier import CarrierWatcher
 from testbed.emulator.network.links import wait_until_up
-from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.network.nodes import open_node_netns
 from testbed.emulator.shaping import Port, Shaper, ShapingCounts
 from testbed.emulator.shaping.backend import nondefault_fields
 from testbed.emulator.shaping.backend_choice import FOR_CABLES, choose_for
@@ -103,7 +103,9 @@ class Cable:
             with channel:
                 channel.ask([rtnetlink.bridge(BRIDGE, self._index, snooping=False, hidden=True)])
                 for number, (end, plug) in enumerate(zip(_ENDS, plugs, strict=True), 1):
-                    there = namespaces.network() if plug.node is None else netns_of(plug.node)
+                    there = (
+                        namespaces.network() if plug.node is None else open_node_netns(plug.node)
+                    )
                     try:
                         pair = rtnetlink.veth(
                             *(end, self._index + number, None, plug.name, 0, plug.mac, there),

@@ -16,7 +16,7 @@ import mininet.link
 from testbed.emulator.kernel import namespaces, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket, Request
 from testbed.emulator.network import cleanup, refused_values
-from testbed.emulator.network.nodes import Node, netns_of
+from testbed.emulator.network.nodes import Node, open_node_netns
 from testbed.emulator.routing import dropped_entries
 from testbed.errors import TestbedError, UsageError
 from topologies.formats import spellings
@@ -26,9 +26,9 @@ _SETTLED_S = 10.0
 
 
 @contextmanager
-def channel_of(node: Any) -> Iterator[NetlinkSocket]:
+def open_netlink_socket(node: Any) -> Iterator[NetlinkSocket]:
     """Yields a netlink socket in the namespace of any node."""
-    descriptor = netns_of(node)
+    descriptor = open_node_netns(node)
     try:
         with namespaces.in_netns(descriptor):
             channel = NetlinkSocket(node.name)
@@ -103,7 +103,7 @@ class Intf(mininet.link.Intf):
         return output
 
     def _set_up_or_down(self, up: bool) -> None:
-        with channel_of(self.node) as channel:
+        with open_netlink_socket(self.node) as channel:
             index = rtnetlink.get_link(channel, self.name).index
             if not up:
                 dropped_entries.save(channel, self)
@@ -127,7 +127,7 @@ class Intf(mininet.link.Intf):
         own, length = parsed.ip, parsed.network.prefixlen
         self._check_change(str(own), self.ip)
         self.ip, self.prefixLen = str(own), str(length)
-        with channel_of(self.node) as channel:
+        with open_netlink_socket(self.node) as channel:
             device = rtnetlink.get_link(channel, self.name)
             old = rtnetlink.addresses(channel).get(device.index)
             same = old and str(old[0]) == f"{own}/{length}"
@@ -151,7 +151,7 @@ class Intf(mininet.link.Intf):
             return ""
         self._check_change(mac, self.mac)
         self.mac = macstr
-        with channel_of(self.node) as channel:
+        with open_netlink_socket(self.node) as channel:
             index = rtnetlink.get_link(channel, self.name).index
             channel.ask([rtnetlink.set_mac(index, mac, self.name)])
         return ""
@@ -168,14 +168,14 @@ class Intf(mininet.link.Intf):
         if setUp:
             self._set_up_or_down(True)
             return True
-        with channel_of(self.node) as channel:
+        with open_netlink_socket(self.node) as channel:
             return rtnetlink.get_link(channel, self.name).up
 
     def delete(self) -> None:
         """Deletes the interface and its peer. Does nothing if they are gone already."""
         if not (isinstance(self.node, Node) and self.node.ended):
             try:
-                with channel_of(self.node) as channel:
+                with open_netlink_socket(self.node) as channel:
                     index = rtnetlink.get_link(channel, self.name).index
                     channel.ask([rtnetlink.delete(index, self.name)])
             except NetlinkError as error:
@@ -187,7 +187,7 @@ class Intf(mininet.link.Intf):
     def status(self) -> str:
         """Returns "OK" if the interface exists, or else "MISSING"."""
         try:
-            with channel_of(self.node) as channel:
+            with open_netlink_socket(self.node) as channel:
                 rtnetlink.get_link(channel, self.name)
         except NetlinkError as error:
             if error.errno != errno.ENODEV:
@@ -199,7 +199,7 @@ class Intf(mininet.link.Intf):
 def cut_to_mtu(intf: Any) -> None:
     """Makes an interface of a stock Mininet link pass only packets up to its MTU, instead of large
     TCP segments."""
-    with channel_of(intf.node) as channel:
+    with open_netlink_socket(intf.node) as channel:
         try:
             index = rtnetlink.get_link(channel, intf.name).index
         except NetlinkError as error:
@@ -232,7 +232,7 @@ class Link(mininet.link.Link):
     def settle(self) -> None:
         """Waits until the kernel has noticed at both ends that they are up, if they are."""
         for intf in (self.intf1, self.intf2):
-            with channel_of(intf.node) as channel:
+            with open_netlink_socket(intf.node) as channel:
                 wait_until_up(channel, intf.name)
 
     @classmethod
@@ -266,9 +266,9 @@ class Link(mininet.link.Link):
             super().makeIntfPair(intfname1, intfname2, addr1, addr2, node1, node2, deleteIntfs)
             return
         addr1, addr2 = map(spellings.parse_link_mac, (addr1, addr2), (node1, node2))
-        far = netns_of(node2)
+        far = open_node_netns(node2)
         try:
-            with channel_of(node1) as channel:
+            with open_netlink_socket(node1) as channel:
                 pair = rtnetlink.veth(intfname1, 0, addr1, intfname2, 0, addr2, far)
                 hidden = node1.inNamespace or node2.inNamespace
                 cleanup.create_interfaces(channel, pair, [] if hidden else [intfname1, intfname2])

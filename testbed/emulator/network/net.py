@@ -236,7 +236,7 @@ class Network(mininet.net.Mininet):
             errors = self.shaping.list_errors()
             self.shaping.close()
         nodes = [*self.hosts, *self.switches, *self.routers]
-        with teardown.wait_for_teardown(nodes), stopping.ending_together():
+        with teardown.wait_for_teardown(nodes), stopping.share_grace_period():
             super().stop()
             for router in self.routers:
                 router.terminate()

@@ -394,7 +394,7 @@ class Router(Node):
     settings = sysctls.ROUTER
 
 
-def netns_of(node: Any) -> int:
+def open_node_netns(node: Any) -> int:
     """Returns a new descriptor of a node's network namespace, stock nodes included."""
     if isinstance(node, Node):
         return os.dup(node.netns)

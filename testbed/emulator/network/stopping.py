@@ -45,8 +45,8 @@ def end_processes(
     processes: Iterable[subprocess.Popen[bytes]], first_signal: int = signal.SIGTERM
 ) -> None:
     """Ends processes and their children. It returns when they have exited, or at once within
-    `ending_together`."""
-    with ending_together():
+    `share_grace_period`."""
+    with share_grace_period():
         for process in processes:
             if process.poll() is None:
                 job = _Job(process, os.getpgid(process.pid) == process.pid)
@@ -60,7 +60,7 @@ def is_ending_together() -> bool:
 
 
 @contextmanager
-def ending_together() -> Iterator[None]:
+def share_grace_period() -> Iterator[None]:
     """Gives all processes that the body ends one common grace period, and waits for them."""
     if is_ending_together():
         yield

@@ -16,7 +16,7 @@ from testbed.emulator.kernel import namespaces
 from testbed.emulator.network import bandwidth
 from testbed.emulator.network.impaired_links import Cable, Plug
 from testbed.emulator.network.links import Intf, Link, check_name
-from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.network.nodes import open_node_netns
 from testbed.errors import ShapingError, UsageError
 from topologies.formats.spellings import parse_link_mac
 from topologies.links.impairments import PERFECT
@@ -99,7 +99,7 @@ class TCIntf(Intf, mininet.link.TCIntf):
     def _limit_bandwidth(self, bw: float | None, queue: int | None, how: dict[str, Any]) -> str:
         """Sets the interface's limit to `bw` Mbit/s and `queue` packets; `how` has options of
         Mininet's `bwCmds`. Returns the `tc` words, such as "root", that attach a further queue."""
-        netns, parent = netns_of(self.node), "root"
+        netns, parent = open_node_netns(self.node), "root"
         try:
             if bw is None:
                 bandwidth.remove(netns, self.name)
@@ -115,7 +115,7 @@ class TCIntf(Intf, mininet.link.TCIntf):
 
     def _set_offloading(self, **features: bool) -> None:
         words = [word for name, on in features.items() for word in (name, "on" if on else "off")]
-        netns = netns_of(self.node)
+        netns = open_node_netns(self.node)
         try:
             with namespaces.in_netns(netns):
                 subprocess.run(

@@ -295,7 +295,7 @@ class Driver:
         if not self._reports_failures or self._needs_deliveries(multicast.run):
             self._diagnosis.note_order(multicast)
         if self.program.multicast:
-            words = self.program.filled(self.program.multicast, values)
+            words = self.program.fill_placeholders(self.program.multicast, values)
             self._commands.run(node, words, partial(self._finish_multicast, node, multicast))
         elif why := node.tell(values):
             if not self._reports_failures or self._needs_deliveries(multicast.run):

@@ -152,7 +152,9 @@ class Lifecycle:
         )
         if now_ns - max(last_start_ns, node.state.rejoined_ns) > REJOIN_NS:
             node.state.rejoined_ns = now_ns
-            self._commands.run(node, self._program.filled(self._program.rejoin, node.values))
+            self._commands.run(
+                node, self._program.fill_placeholders(self._program.rejoin, node.values)
+            )
 
     def _run_setup_command(self, node: HostProgram) -> None:
         """Starts a host's next setup command (`once_up`) if all programs are up, and no earlier one
@@ -205,7 +207,7 @@ class Lifecycle:
                 monotonic_ns() + RETRY_NS, partial(self._run_helper, node, incarnation=incarnation)
             )
 
-        words = self._program.filled(self._program.beside, node.values)
+        words = self._program.fill_placeholders(self._program.beside, node.values)
         self._commands.run(node, words, schedule_restart, handle_output)
 
     # Stopping

@@ -186,9 +186,11 @@ class HostProgram:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text.format_map(self.values))
         roles = chain.from_iterable(self.program.on(self.program.roles, self.number))
-        words = self.program.filled(self.program.start, self.values)
+        words = self.program.fill_placeholders(self.program.start, self.values)
         words += self._fill_peer_arguments() if self.program.each_peer else ()
-        words += self.program.filled([*roles, *(self.program.join if first else ())], self.values)
+        words += self.program.fill_placeholders(
+            [*roles, *(self.program.join if first else ())], self.values
+        )
         stop = signal.Signals[self.program.stop]
         self.sent_bytes.resume()
         self.incarnation = host_sandbox.start(
@@ -225,7 +227,7 @@ class HostProgram:
 
     def _list_steps(self) -> list[list[str]]:
         commands = self.program.on(self.program.once_up, self.number)
-        return [self.program.filled(words, self.values) for words in commands]
+        return [self.program.fill_placeholders(words, self.values) for words in commands]
 
     def _fill_peer_arguments(self) -> Iterator[str]:
         for other, address in enumerate(self.group.seen_addresses):
@@ -238,7 +240,9 @@ class HostProgram:
                     "peer_name": self.group.hostnames[other],
                     "peer_number": other,
                 }
-                yield from self.program.filled(self.program.each_peer, {**self.values, **peer})
+                yield from self.program.fill_placeholders(
+                    self.program.each_peer, {**self.values, **peer}
+                )
 
     @property
     def runs(self) -> bool:

@@ -92,7 +92,7 @@ class Poller:
         if not node.runs or node.state.has_pending_poll or node.state.is_paused:
             return
         assert node.incarnation is not None
-        words = self._program.filled(self._program.questions, node.values)
+        words = self._program.fill_placeholders(self._program.questions, node.values)
         record = partial(self._record_response, node, monotonic_ns())
         node.state.has_pending_poll = True
         if isinstance(self._program.ask, tuple):  # a command; otherwise it is a URL

@@ -191,4 +191,4 @@ WIRES: dict[str, Callable[[Sequence[Address], int], Transport]] = {
     "udp": UdpTransport,
     "tcp": TcpTransport,
 }
-"""The kinds by their name in a description (`description.WIRES`)."""
+"""The kinds by their name in a description (`description.MAELSTROM_TRANSPORTS`)."""

@@ -19,7 +19,7 @@ from typing import Any
 from mininet.log import warn
 
 from testbed.emulator.kernel import rtnetlink
-from testbed.emulator.network.links import channel_of
+from testbed.emulator.network.links import open_netlink_socket
 from testbed.emulator.network.ospf import OSPFRouter
 from testbed.emulator.routing import address_checks
 from testbed.errors import UsageError
@@ -245,7 +245,7 @@ def _find_chosen_address(end: Any, addressed: Collection[str]) -> IPv4Interface 
 
 def _add_routes(end: Any, its_routes: Sequence[Route]) -> None:
     """Adds routes through the interface `end`, and saves them to be restored after it was down."""
-    with channel_of(end.node) as channel:
+    with open_netlink_socket(end.node) as channel:
         index = rtnetlink.get_link(channel, end.name).index
         requests = [rtnetlink.route(each.prefix, each.via, index, end.name) for each in its_routes]
         channel.ask(requests)

@@ -15,7 +15,7 @@ from ipaddress import IPv4Network
 
 from testbed.emulator.kernel import routing, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkSocket, Request
-from testbed.emulator.network.links import channel_of
+from testbed.emulator.network.links import open_netlink_socket
 from testbed.emulator.routing import policy_routing
 from testbed.emulator.shaping.backend import Nodes
 from topologies.graph import Graph, Link
@@ -138,7 +138,7 @@ class Detours:
 
     def _open_netlink(self, router: int) -> NetlinkSocket:
         node = self._net.get(self._graph.routers[router].name)
-        return self._stack.enter_context(channel_of(node))
+        return self._stack.enter_context(open_netlink_socket(node))
 
 
 def _count_hops(hops: Sequence[int], router: int) -> int:

@@ -23,7 +23,7 @@ from weakref import WeakKeyDictionary
 from testbed.emulator.kernel import rtnetlink, static_entries
 from testbed.emulator.kernel.netlink import NetlinkSocket, parse_attributes
 from testbed.emulator.kernel.rtnetlink import LinkInfo
-from testbed.emulator.network.links import channel_of
+from testbed.emulator.network.links import open_netlink_socket
 from testbed.emulator.network.switches import Bridge
 from testbed.emulator.routing import addressing
 from testbed.errors import Notice, TestbedError
@@ -53,7 +53,7 @@ def add_static_entries(net: Any) -> None:
             others = [(ip, owner.mac) for ip, owner in owners.items() if owner is not device]
             if others:
                 requests = [entry(device.index, *each, "its LAN") for each in others]
-                with channel_of(intf.node) as channel:
+                with open_netlink_socket(intf.node) as channel:
                     channel.ask(requests)
                 if net.graph:
                     intf.setup = (*dict.fromkeys((*intf.setup, *requests)),)
@@ -84,12 +84,12 @@ def reserve_entries(net: Any) -> None:
         addresses, missing = frozenset(owners), {}
         for intf, device in devices.items():  # before the entries, which make listing slow
             if new := addresses - _reserved.get(intf, frozenset()):
-                with channel_of(intf.node) as channel:
+                with open_netlink_socket(intf.node) as channel:
                     missing[intf] = new - {*static_entries.list_neighbours(channel, device.index)}
             _reserved[intf] = addresses
         for intf, new in missing.items():
             device = devices[intf]
-            with channel_of(intf.node) as channel:
+            with open_netlink_socket(intf.node) as channel:
                 channel.ask([entry(device.index, ip) for ip in new if owners[ip] is not device])
 
 
@@ -97,7 +97,7 @@ def _read_addresses(lan: list[Any]) -> tuple[dict[Any, LinkInfo], dict[IPv4Addre
     """Returns the device of each interface in a LAN, and the device of each address."""
     devices, owners = {}, {}
     for intf in lan:
-        with channel_of(intf.node) as channel:
+        with open_netlink_socket(intf.node) as channel:
             device = devices[intf] = rtnetlink.get_link(channel, intf.name)
             for address in rtnetlink.addresses(channel).get(device.index, ()):
                 owners[address.ip] = device
@@ -127,7 +127,7 @@ def _find_lans(net: Any) -> Iterator[list[Any]]:
 
 def _fill_bridges(net: Any) -> None:
     for bridge, ports in _compute_bridge_tables(net).items():
-        with channel_of(bridge) as channel:
+        with open_netlink_socket(bridge) as channel:
             devices = {device.name: device for device in rtnetlink.list_links(channel)}
             channel.ask(
                 [
@@ -146,7 +146,7 @@ def _compute_bridge_tables(net: Any) -> dict[Bridge, dict[str, str]]:
     for node in {*net.values()} - switches:
         for intf in node.intfList():
             if ports := _find_entry_ports(intf, switches):
-                with channel_of(node) as channel:
+                with open_netlink_socket(node) as channel:
                     mac = rtnetlink.get_link(channel, intf.name).mac
                 for switch, port in ports.items():
                     if isinstance(switch, Bridge):

@@ -15,7 +15,7 @@ from agents.address_table import PORT
 from testbed.emulator import network
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.network import bandwidth, impaired_links
-from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.network.nodes import open_node_netns
 from testbed.emulator.routing import neighbour_tables
 from topologies.links.impairments import PERFECT
 
@@ -33,7 +33,7 @@ def find_dropped_pairs(
     with ExitStack() as stack:
 
         def open_socket(host: Any, port: int) -> socket.socket:
-            with os.fdopen(netns := netns_of(host)), namespaces.in_netns(netns):
+            with os.fdopen(netns := open_node_netns(host)), namespaces.in_netns(netns):
                 opened = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
             opened.bind(("", port))
             return opened

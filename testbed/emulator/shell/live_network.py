@@ -22,7 +22,7 @@ from testbed.emulator import network
 from testbed.emulator.kernel import namespaces, nft, routing, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.network import impaired_links
-from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.network.nodes import open_node_netns
 from testbed.emulator.shell import firewall_probe, scripts, tc_emulation
 from testbed.emulator.shell.path_tracer import PathTracer, Trace
 from testbed.errors import UsageError
@@ -337,7 +337,7 @@ def _is_sysctl_on(setting: str) -> bool:
 
 @contextmanager
 def _enter_netns(node: Any) -> Iterator[int]:
-    netns = netns_of(node)
+    netns = open_node_netns(node)
     with os.fdopen(netns), namespaces.in_netns(netns):
         yield netns
 

@@ -10,7 +10,7 @@ from typing import Any
 from testbed.emulator.kernel import namespaces, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.network import Bridge, Intf
-from testbed.emulator.network.links import channel_of, check_name
+from testbed.emulator.network.links import check_name, open_netlink_socket
 
 
 def install(left_out: Callable[[str], None]) -> None:
@@ -21,7 +21,7 @@ def install(left_out: Callable[[str], None]) -> None:
 
     def ensure_interface(name: str, node: Any) -> None:
         check_name(name, node)
-        with channel_of(node) as own, NetlinkSocket("lab") as lab:
+        with open_netlink_socket(node) as own, NetlinkSocket("lab") as lab:
             for channel in (own, lab):
                 with suppress(NetlinkError):
                     rtnetlink.get_link(channel, name)

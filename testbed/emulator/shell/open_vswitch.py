@@ -23,7 +23,7 @@ import mininet.node
 
 from testbed.emulator import network
 from testbed.emulator.kernel import namespaces, open_ports
-from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.network.nodes import open_node_netns
 from testbed.emulator.shell import openflow_use, scripts
 from testbed.emulator.shell.datapath_monitor import DatapathMonitor
 from testbed.emulator.shell.scripts import warn
@@ -132,7 +132,7 @@ def _disable_checksum_offload(link: Any) -> None:
     checksums on, so that ping works, but UDP and TCP do not."""
     off = ctypes.create_string_buffer(struct.pack("II", _ETHTOOL_STXCSUM, 0))
     for intf in (link.intf1, link.intf2) if link else ():
-        netns = netns_of(intf.node)
+        netns = open_node_netns(intf.node)
         try:
             with namespaces.in_netns(netns), socket.socket() as probe:
                 request = struct.pack("16sP16x", intf.name.encode(), ctypes.addressof(off))

@@ -14,7 +14,7 @@ from mininet.node import Switch
 
 from agents.address_table import PORT
 from testbed.emulator.kernel import routing, rtnetlink
-from testbed.emulator.network.links import channel_of
+from testbed.emulator.network.links import open_netlink_socket
 
 
 class Trace(NamedTuple):
@@ -48,7 +48,7 @@ class PathTracer(ExitStack):
         self._interfaces = defaultdict(list)
         for intf in self._peer:
             self._interfaces[intf.node].append(intf)
-        self._channel = cache(lambda node: self.enter_context(channel_of(node)))
+        self._channel = cache(lambda node: self.enter_context(open_netlink_socket(node)))
         self._addresses = cache(lambda node: rtnetlink.addresses(self._channel(node)))
         self._devices = cache(self._read_devices)
         self._answers = cache(self._list_arp_answers)

@@ -113,7 +113,7 @@ class Grid:
         """Yields [reference, other] for cells of different protocols that ran under the same
         conditions. `lacks` counts the table columns in which a cell cannot be tested, and the
         reference is the first cell with the lowest count."""
-        shared = self.shared_by(BY_PROTOCOL)
+        shared = self.list_settings_to_match(BY_PROTOCOL)
         groups = group_by(cells, lambda cell: cell.values(shared))
         sort_axes = [
             a for a in reversed(self.axes) if a in self.numeric and self._is_shared(a, BY_PROTOCOL)
@@ -127,7 +127,7 @@ class Grid:
                 ):
                     yield [first, cell]
 
-    def shared_by(self, name: str) -> list[str]:
+    def list_settings_to_match(self, name: str) -> list[str]:
         """Returns the settings that must be equal in two cells for a fair comparison of different
         values of the setting `name`."""
         shared = [*_SIZE_AND_LOSS, *(axis for axis in self.axes if self._is_shared(axis, name))]
@@ -231,7 +231,9 @@ def _format_setting(name: str, value: Any) -> str:
     a sentence, so a bare value such as `free` gets the name of its setting. Only a fault is clear
     without it."""
     text = row_settings.format_setting(name, value)
-    return f"{name} = {text}" if name in row_settings.SELF_EXPLAINING and name != "faults" else text
+    return (
+        f"{name} = {text}" if name in row_settings.SHOWN_WITHOUT_NAME and name != "faults" else text
+    )
 
 
 def _describe_span(

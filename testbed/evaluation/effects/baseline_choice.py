@@ -35,7 +35,7 @@ def find_pairs(
     )
     if not axis or not cells:
         return []
-    shared = grid.shared_by(axis)
+    shared = grid.list_settings_to_match(axis)
     # A variant has the cells of one candidate for the baseline, under all conditions.
     variants = group_by(cells, lambda c: c.values(n for n in (axis, *grid.axes) if n not in shared))
     if axis == BY_PROTOCOL:
@@ -71,8 +71,7 @@ def find_baselines(
     loss = set() if "label" in named_keys else {"loss_ratio"}
     conditions = {*grid.axes, *loss}
     if not compound_keys:
-        # `OF_RUN` names the settings of the experiment file's section `[run]`.
-        conditions |= cell.settings.keys() - {"label", *row_settings.OF_RUN}
+        conditions |= cell.settings.keys() - {"label", *row_settings.RUN_SETTING_NAMES}
     conditions = {
         c for c in conditions if c.removeprefix("protocol.") not in named_keys - compound_keys
     }

@@ -4,7 +4,7 @@ thresholds add to a table.
 A threshold, or *bound*, is a numeric limit that the user claims for a metric. Each row has the
 verdicts on them in its field `bounds`. A `Figure` is a metric with its heading and unit. The
 argument `shown` holds the table's main figures, and its `topic` says what the runs measure: a
-single multicast (`SINGLE`), failure detection (`MEMBERS`), and so on.
+`SINGLE_MULTICAST`, `FAILURE_DETECTION`, and so on.
 """
 
 import math
@@ -19,9 +19,9 @@ from testbed.evaluation.effects.compared_measures import (
     Measure,
     make_load_measure,
 )
-from testbed.evaluation.rows import cell_row, equal_terms, figures, load_metric
+from testbed.evaluation.rows import cell_row, figures, load_metric, measurement_checks
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import Figure, Figures
+from testbed.evaluation.rows.figures import Figure, SummaryFigures
 from testbed.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
 
 MBIT, PEAK_MBIT = "core_mbit_per_second", "core_peak_mbit_per_second"
@@ -74,15 +74,15 @@ def list_bound_figures(rows: Sequence[Row]) -> list[Figure]:
         host_fractions |= dict.fromkeys((MBIT, PEAK_MBIT, _GROUPS_MBIT))
     columns = []
     for metric, fraction in host_fractions.items():
-        figure = figures.figure(metric)
+        figure = figures.make_figure(metric)
         heading = f"{figure.plural} to {100 * fraction:.10g}%" if fraction else figure.head
-        if len(fractions := equal_terms.list_host_shares(metric, rows)) > 1:
+        if len(fractions := measurement_checks.list_host_percentages(metric, rows)) > 1:
             heading = f"{figure.plural} to {' or '.join(fractions)}"
         columns.append(replace(figure, head=heading))
     return [figure for figure in columns if any(figure.metric in row for row in rows)]
 
 
-def choose_cheapest_cell(grid: Grid, shown: Figures) -> Cheapest | None:
+def choose_cheapest_cell(grid: Grid, shown: SummaryFigures) -> Cheapest | None:
     """Returns the cheapest cell that meets the thresholds; None if none can be named. Only cells
     with the same size, loss, faults and thresholds compete. Of the groups of such cells that have a
     winner, it takes the one with the largest size, and then with the highest loss."""
@@ -114,7 +114,7 @@ def _make_group_key(row: Row) -> tuple[object, ...]:
     return row["nodes"], row["loss_ratio"], row.get("faults"), *bounds
 
 
-def find_cheapest(rows_by_name: Mapping[str, Row], shown: Figures) -> Cheapest | None:
+def find_cheapest(rows_by_name: Mapping[str, Row], shown: SummaryFigures) -> Cheapest | None:
     """Returns the cheapest of these rows that meets all thresholds; None if the costs are not
     comparable. At least one row must meet them."""
     passing = {name: row for name, row in rows_by_name.items() if keeps_bounds(row)}
@@ -149,7 +149,7 @@ def _find_lowest(
     return lowest, ties
 
 
-def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:
+def _choose_load(rows: Sequence[Row], shown: SummaryFigures) -> Measure | None:
     """Returns the measure of the load at the core or between groups; None unless the rows are
     comparable in it."""
     if (
@@ -160,31 +160,34 @@ def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:
     return load if all(map(load.applies, rows)) and load.is_comparable(rows) else None
 
 
-def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
+def _choose_cost(rows: Sequence[Row], shown: SummaryFigures) -> Measure | None:
     """Returns the measure by which the rows are ranked, or None if they have no comparable cost. It
     is the total cost if the protocols stop. Protocols that never stop are compared by their load,
     because push needs about N ln N messages to reach all hosts with any fan-out."""
     candidates = []
-    if shown.cost and shown.topic is not figures.MEMBERS:
+    if shown.cost and shown.topic is not figures.FAILURE_DETECTION:
         candidates.append(Measure(COST, shown.cost, "the cost", shown))
-    elif shown.topic is figures.MEMBERS or any(map(cell_row.is_detector, rows)):
-        candidates.append(Measure(COST, figures.figure("sent_bytes_per_second"), "the cost", shown))
+    elif shown.topic is figures.FAILURE_DETECTION or any(map(cell_row.is_detector, rows)):
+        candidates.append(
+            Measure(COST, figures.make_figure("sent_bytes_per_second"), "the cost", shown)
+        )
     # A count has an end to describe only if the protocol was still sending when counting ended.
-    never_stop = all(equal_terms.describe_count_end("traffic", row) for row in rows)
+    never_stop = all(measurement_checks.describe_count_end("traffic", row) for row in rows)
     core = load_metric.choose_core_load(rows)
     load = core or load_metric.choose_load_between_groups(rows)
     packets_metric, mbit_metric = (
-        (figures.LOAD, MBIT) if core else (load_metric.GROUPS_PER_ROUND, _GROUPS_MBIT)
+        (figures.CORE_LOAD_METRIC, MBIT)
+        if core
+        else (load_metric.INTER_GROUP_LOAD_PER_ROUND, _GROUPS_MBIT)
     )
-    # `CROSSINGS` is the core load per round, computed from the senders' traces.
-    is_rate = load and load.metric in (packets_metric, load_metric.CROSSINGS)
-    is_single_multicast_rate = is_rate and shown.topic is figures.SINGLE
+    is_rate = load and load.metric in (packets_metric, load_metric.INTER_SUBNET_SEND_RATE)
+    is_single_multicast_rate = is_rate and shown.topic is figures.SINGLE_MULTICAST
     # In saturated runs, all hosts gossip from the start, and only the load is measured.
     if load and (figures.is_saturated(rows) or (is_single_multicast_rate and never_stop)):
-        rate = replace(figures.figure(packets_metric), unit="packet{s} per round")
+        rate = replace(figures.make_figure(packets_metric), unit="packet{s} per round")
         has_mbit = any(figure.metric == mbit_metric for figure in list_bound_figures(rows))
         if has_mbit or len({row.get("given_round_s") for row in rows}) > 1:
-            rate = figures.figure(mbit_metric)
+            rate = figures.make_figure(mbit_metric)
         candidates.insert(0, replace(make_load_measure(load, shown), figure=rate))
     for cost in candidates:
         is_counted = all(0 < cost.value(row) < math.inf for row in rows)

@@ -14,15 +14,21 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from testbed.analysis import metrics
-from testbed.analysis.metrics.registry import display, restate, traits
+from testbed.analysis.metrics.registry import display, replace_manifest_entries, traits
 from testbed.analysis.queries import spread, streams
 from testbed.errors import UsageError
 from testbed.evaluation.effects import cheapest_cell, row_results
 from testbed.evaluation.effects.compared_measures import COST, COVERAGE, LOAD, MISSED, TIME, Measure
-from testbed.evaluation.rows import cell_row, cell_summary, equal_terms, figures, percentile_entries
+from testbed.evaluation.rows import (
+    cell_row,
+    cell_summary,
+    figures,
+    measurement_checks,
+    percentile_entries,
+)
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import Figure, Figures
-from testbed.experiment.expect.bound import WITH_HOSTS
+from testbed.evaluation.rows.figures import Figure, SummaryFigures
+from testbed.experiment.expect.bound import HOST_FRACTION_METRICS
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
 from testbed.spelling import join_words, spell_setting
@@ -77,8 +83,7 @@ def with_chosen_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:
     """Returns the tables with `names` as the chosen metrics of their manifest."""
     if [*names] == tables.manifest.get("metrics", []):
         return tables
-    # `restate` copies the tables with these changes to their manifest.
-    return restate(tables, metrics=[*names])
+    return replace_manifest_entries(tables, metrics=[*names])
 
 
 def request_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:
@@ -94,10 +99,9 @@ def request_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:
 
 def check_same_quantity(results: Sequence[RunTables], names: Sequence[str]) -> None:
     """Raises `UsageError` if one of the metrics stands for different quantities in the results."""
-    # `WITH_HOSTS` lists the metrics that measure the time to reach a chosen fraction of the hosts.
-    for name in [each for each in names if each in WITH_HOSTS]:
+    for name in [each for each in names if each in HOST_FRACTION_METRICS]:
         rows = [row for tables in results for row in cell_summary.summarize_cells(tables)]
-        fractions = equal_terms.list_host_shares(name, rows)
+        fractions = measurement_checks.list_host_percentages(name, rows)
         if len(fractions) > 1:
             raise UsageError(
                 f"{name}: these results measure the time to reach {join_words(fractions)} of the "
@@ -130,7 +134,9 @@ def list_claimed(rows: Sequence[Row]) -> list[str]:
     return [*dict.fromkeys(each["metric"] for row, each in claims if each["metric"] in row)]
 
 
-def choose_columns(rows: Sequence[Row], shown: Figures, defaults: list[Measure]) -> list[Measure]:
+def choose_columns(
+    rows: Sequence[Row], shown: SummaryFigures, defaults: list[Measure]
+) -> list[Measure]:
     """Returns the columns of a table: the chosen metrics and the coverage, or else the `defaults`.
     The metrics of claimed growth rates and comparisons are added.
 
@@ -156,7 +162,7 @@ def choose_columns(rows: Sequence[Row], shown: Figures, defaults: list[Measure])
     return [*(measures[name] for name in chosen), *coverage]
 
 
-def make_measure(name: str, rows: Sequence[Row], shown: Figures) -> Measure:
+def make_measure(name: str, rows: Sequence[Row], shown: SummaryFigures) -> Measure:
     # A metric with one value per batch of concurrent runs comes from the routers' counters.
     if metrics.load(name).OF == "batch":
         kind = LOAD
@@ -166,7 +172,7 @@ def make_measure(name: str, rows: Sequence[Row], shown: Figures) -> Measure:
         kind = COST if traits(name).kind in ("cost", "rate") or display(name).cost else OTHER
     threshold_figures = {each.metric: each for each in cheapest_cell.list_bound_figures(rows)}
     return ChosenMeasure(
-        kind, add_unit(threshold_figures.get(name) or figures.figure(name)), name, shown
+        kind, add_unit(threshold_figures.get(name) or figures.make_figure(name)), name, shown
     )
 
 

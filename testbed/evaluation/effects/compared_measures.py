@@ -4,12 +4,12 @@ A *measure* is a metric that has a column in the results table, with the rules f
 `compare` uses the same test, so it agrees with the table of a run.
 
 A `Figure` is a metric with its heading (`head`) and unit. The argument `shown` holds the table's
-main figures. Its `topic` says what the runs measure: a single multicast (`SINGLE`), a `STREAM` of
-them, failure detection (`MEMBERS`), the agreement of `REPLICAS`, or only a load, in which case
+main figures. Its `topic` says what the runs measure: a `SINGLE_MULTICAST`, a `STREAM` of
+them, `FAILURE_DETECTION`, the agreement of `REPLICATED_DATA`, or only a load, in which case
 `topic.best` is None. The *coverage* (`shown.share`) is the fraction of success, such as the
-fraction of hosts reached, and `shown.is_whole` says whether it is 100%. A *partial* cost was
-counted only until the run ended, because the protocol never stops. The module `equal_terms` checks
-whether rows were measured in the same way.
+fraction of hosts reached, and `shown.is_complete_success` says whether it is 100%. A *partial* cost
+was counted only until the run ended, because the protocol never stops. The module
+`measurement_checks` checks whether rows were measured in the same way.
 """
 
 import math
@@ -18,16 +18,16 @@ from dataclasses import dataclass, replace
 
 from testbed.analysis.metrics.registry import display
 from testbed.evaluation.effects.comparability import (
-    ALIKE,
     COVERAGE_ALPHA,
+    EQUIVALENCE_MARGIN,
     Mismatch,
     compare_complete_runs,
     find_mismatches,
     is_biased,
 )
-from testbed.evaluation.rows import equal_terms, figures, load_metric
+from testbed.evaluation.rows import figures, load_metric, measurement_checks
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import Figure, Figures, Mean, count_valid_runs
+from testbed.evaluation.rows.figures import Figure, Mean, SummaryFigures, count_valid_runs
 from testbed.experiment.expect.metric_traits import CORE_TOTALS
 
 TIME, LOAD, COST, MISTAKES, COVERAGE = "time", "load", "cost", "mistakes", "coverage"
@@ -76,7 +76,7 @@ class Measure:
     figure: Figure
     noun: str
     """The measure's name in a sentence, such as "the cost"."""
-    shown: Figures
+    shown: SummaryFigures
     place: load_metric.Place = load_metric.CORE
     """Where a load is counted."""
     alpha: float = FIRST_ALPHA
@@ -125,12 +125,12 @@ class Measure:
         has_misses = topic is not None and topic.best is not None and self.shown.share(row) < 1
         if self.kind != TIME:
             return "" if math.isfinite(value) and (value or has_misses) else "not measured"
-        if topic is figures.MEMBERS or self.figure.metric == _PAUSE_NOTICE:
+        if topic is figures.FAILURE_DETECTION or self.figure.metric == _PAUSE_NOTICE:
             return "reports missing"
         is_of_reached_hosts = topic is figures.STREAM or self.figure.metric.endswith("_to_half")
         if is_of_reached_hosts and math.isfinite(value):
             return ""
-        if topic is figures.REPLICAS and has_misses:
+        if topic is figures.REPLICATED_DATA and has_misses:
             return "data outdated"
         return MISSED if has_misses else "not measured"
 
@@ -138,7 +138,9 @@ class Measure:
         """Returns whether the true value may exceed the row's mean, for example because many bytes
         were still queued (a backlog) when the runs ended."""
         metric = self.figure.metric
-        return equal_terms.is_lower_bound(metric, row) or equal_terms.omits_backlog(metric, row)
+        return measurement_checks.is_lower_bound(
+            metric, row
+        ) or measurement_checks.omits_queued_bytes(metric, row)
 
     def is_biased(self, row: Row) -> bool:
         return is_biased(self.figure.metric, row)
@@ -152,16 +154,17 @@ class Measure:
         if self.kind == COVERAGE:
             return True
         if metric == _PAUSE_NOTICE:
-            return figures.figure("pause_noticed").mean(row).value == 1
+            return figures.make_figure("pause_noticed").mean(row).value == 1
         if metric.endswith("_to_half"):  # it is 0 if the source is half of the hosts that count
-            return self.value(row) > 0 or self.shown.is_whole(row)
+            return self.value(row) > 0 or self.shown.is_complete_success(row)
         if self.kind == TIME:
-            return self.shown.is_whole(row)
-        if topic is None or topic.best is None or topic is figures.MEMBERS:
+            return self.shown.is_complete_success(row)
+        if topic is None or topic.best is None or topic is figures.FAILURE_DETECTION:
             return True
         is_cut_short = self.is_lower_bound(row)
-        # `stopped` counts the runs that were ended at their time limit.
-        is_complete = self.shown.share(row) >= 1 - ALIKE and not figures.stopped(row)
+        is_complete = self.shown.share(
+            row
+        ) >= 1 - EQUIVALENCE_MARGIN and not figures.count_stopped_runs(row)
         return is_complete and not is_cut_short and (self.kind == LOAD or self.value(row) > 0)
 
     def find_mismatches(self, rows: Sequence[Row]) -> list[Mismatch]:
@@ -171,18 +174,22 @@ class Measure:
         """Returns whether the rows are comparable in this measure."""
         return not self.find_mismatches(rows)
 
-    def mixes_counts(self, rows: Sequence[Row]) -> bool:
+    def mixes_counting_periods(self, rows: Sequence[Row]) -> bool:
         """Returns whether only some of the rows were counted until their protocol stopped."""
-        return not equal_terms.is_fair_load(self.figure.metric, rows)
+        return not measurement_checks.is_comparable_load(self.figure.metric, rows)
 
     def tested_figure(self, rows: Sequence[Row]) -> Figure:
         """Returns the figure on which the test of these rows is run. In emulation, a router has one
         count for all runs that run concurrently. That count has no variance, so the test uses the
-        same load as computed from the senders' traces (`CROSSINGS`), which has one value per
-        run."""
+        same load as computed from the senders' traces (`INTER_SUBNET_SEND_RATE`), which has one
+        value per run."""
         is_pooled = any(self.figure.mean(row).runs < count_valid_runs(row) for row in rows)
-        if self.figure.metric == figures.LOAD and is_pooled and load_metric.has_crossings(rows):
-            return figures.figure(load_metric.CROSSINGS)
+        if (
+            self.figure.metric == figures.CORE_LOAD_METRIC
+            and is_pooled
+            and load_metric.has_inter_subnet_send_rate(rows)
+        ):
+            return figures.make_figure(load_metric.INTER_SUBNET_SEND_RATE)
         return self.figure
 
     def test(self, one: Row, other: Row, tests: int = 1) -> str:
@@ -194,7 +201,7 @@ class Measure:
             return result
         # Welch's test overlooks a difference if a few runs missed many hosts.
         if (
-            self.shown.topic is figures.SINGLE
+            self.shown.topic is figures.SINGLE_MULTICAST
             and compare_complete_runs(one, other) <= self.alpha / tests
         ):
             return SIGNIFICANT
@@ -206,7 +213,7 @@ class Measure:
         """Returns whether the higher mean of two rows exceeds the lower by more than 10%; for the
         coverage, whether they differ at all."""
         low, high = sorted(map(self.value, (one, other)))
-        return high > (low if self.kind == COVERAGE else (1 + ALIKE) * low)
+        return high > (low if self.kind == COVERAGE else (1 + EQUIVALENCE_MARGIN) * low)
 
     def amounts(
         self,
@@ -221,14 +228,18 @@ class Measure:
         With `apart`, means that would look equal get more digits. `above` is the prefix for a value
         that is only a lower bound."""
         if self.kind == COVERAGE:
-            return joint.join(f"{figures.part_of(self.value(row), 100)}%" for row in rows)
+            return joint.join(
+                f"{figures.format_part_of_whole(self.value(row), 100)}%" for row in rows
+            )
         shown_indices = [index for index, row in enumerate(rows) if not self.obstacle(row)]
         values = [self.value(rows[index]) for index in shown_indices]
-        numbers = figures.numbers(values) if apart else map(figures.number, values)
+        numbers = (
+            figures.format_distinct_numbers(values) if apart else map(figures.format_number, values)
+        )
         texts = ["n/a"] * len(rows)
-        has_total = equal_terms.mixes_costs(self.figure.metric, rows)
+        has_total = measurement_checks.mixes_total_and_partial_costs(self.figure.metric, rows)
         for index, number in zip(shown_indices, numbers, strict=True):
-            is_partial = has_total and equal_terms.describe_count_end(
+            is_partial = has_total and measurement_checks.describe_count_end(
                 self.figure.metric, rows[index]
             )
             texts[index] = (
@@ -237,7 +248,7 @@ class Measure:
         if unit:
             end, shown_rows = shown_indices[-1] + 1, [rows[index] for index in shown_indices]
             counted = (
-                "" if self.mixes_counts(shown_rows) else self.figure.counted(shown_rows)
+                "" if self.mixes_counting_periods(shown_rows) else self.figure.counted(shown_rows)
             )  # if the rows were counted differently, a separate note says so
             amount = joint.join(texts[:end])
             if self.kind == MISTAKES:  # the subject of the sentence says what is counted
@@ -248,7 +259,9 @@ class Measure:
         return joint.join(texts)
 
 
-def choose_measures(rows: Sequence[Row], shown: Figures, *, has_misses: bool) -> list[Measure]:
+def choose_measures(
+    rows: Sequence[Row], shown: SummaryFigures, *, has_misses: bool
+) -> list[Measure]:
     """Returns the measures by which the rows are compared, the main one first. With `has_misses`,
     they include the coverage, such as the fraction of hosts reached."""
     if figures.has_detection_only(rows):
@@ -257,9 +270,12 @@ def choose_measures(rows: Sequence[Row], shown: Figures, *, has_misses: bool) ->
         found = []
     elif shown.topic.best is None:
         found = _choose_load_measures(rows, shown)
-        is_between_groups = shown.topic.metric == load_metric.GROUPS_PER_ROUND
-        if is_between_groups or shown.topic.metric == figures.BUSIEST["link"]:
-            link = replace(figures.figure(figures.BUSIEST["link"]), unit="packet{s} per round")
+        is_between_groups = shown.topic.metric == load_metric.INTER_GROUP_LOAD_PER_ROUND
+        if is_between_groups or shown.topic.metric == figures.BUSIEST_LOAD_METRICS["link"]:
+            link = replace(
+                figures.make_figure(figures.BUSIEST_LOAD_METRICS["link"]),
+                unit="packet{s} per round",
+            )
             found.insert(
                 1 if is_between_groups else 0,
                 Measure(LOAD, link, "the busiest link's load", shown, load_metric.BUSIEST_LINK),
@@ -271,7 +287,7 @@ def choose_measures(rows: Sequence[Row], shown: Figures, *, has_misses: bool) ->
     found = [each for measure in found for each in (measure, *_choose_time_to_half(measure, rows))]
     if has_misses and shown.topic:
         head = _FRACTIONS[shown.topic.metric].format(hosts=name_counted_hosts(rows))
-        fraction = replace(figures.figure(shown.topic.metric), head=head)
+        fraction = replace(figures.make_figure(shown.topic.metric), head=head)
         found.append(
             Measure(COVERAGE, fraction, f"the fraction of {head}", shown, alpha=COVERAGE_ALPHA)
         )
@@ -281,19 +297,19 @@ def choose_measures(rows: Sequence[Row], shown: Figures, *, has_misses: bool) ->
 def name_counted_hosts(rows: Sequence[Row]) -> str:
     """Returns the noun for the hosts that a multicast must reach, such as "live hosts"."""
     # A "dropping" host is running, but a fault keeps it from forwarding payloads.
-    if any(figures.hosts(state, row) for state in ("cut_off", "dropping") for row in rows):
+    if any(figures.count_hosts(state, row) for state in ("cut_off", "dropping") for row in rows):
         return "remaining hosts"
-    return "live hosts" if any(map(figures.removed, rows)) else ALL_HOSTS
+    return "live hosts" if any(map(figures.count_removed_hosts, rows)) else ALL_HOSTS
 
 
-def _choose_multicast_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
+def _choose_multicast_measures(rows: Sequence[Row], shown: SummaryFigures) -> list[Measure]:
     assert shown.topic is not None
     found, cost = [], shown.cost
     if shown.time:
-        hosts = name_counted_hosts(rows) if shown.topic is figures.SINGLE else ALL_HOSTS
+        hosts = name_counted_hosts(rows) if shown.topic is figures.SINGLE_MULTICAST else ALL_HOSTS
         noun = _TIME_NOUNS[shown.topic.metric].format(hosts=hosts)
         found.append(Measure(TIME, shown.time, noun, shown, hosts=hosts))
-    if shown.topic is figures.MEMBERS:
+    if shown.topic is figures.FAILURE_DETECTION:
         return [*found, *_choose_detector_measures(rows, shown, times=False)]
     loads = _choose_load_measures(rows, shown)
     # `about_load` marks an experiment that measures a program's load instead of its latency.
@@ -304,10 +320,10 @@ def _choose_multicast_measures(rows: Sequence[Row], shown: Figures) -> list[Meas
         cost = (
             figures.choose_bytes_figure(rows)
             if shown.topic is figures.STREAM
-            else figures.figure("traffic")
+            else figures.make_figure("traffic")
         )
-    if cost and cost.metric == "traffic_to_last" and not any(map(shown.is_whole, rows)):
-        cost = figures.figure("traffic")  # a multicast that stalls early would seem cheap
+    if cost and cost.metric == "traffic_to_last" and not any(map(shown.is_complete_success, rows)):
+        cost = figures.make_figure("traffic")  # a multicast that stalls early would seem cheap
     if cost and any(cost.metric in row for row in rows):
         found.append(Measure(COST, cost, "the cost", shown))
     return found
@@ -317,9 +333,9 @@ def _choose_time_to_half(to_all: Measure, rows: Sequence[Row]) -> list[Measure]:
     """Returns a measure of the time to reach half of the hosts, if a row has that but no time to
     reach all."""
     metric = to_all.figure.metric.replace("_to_all", "_to_half")
-    if to_all.shown.topic is not figures.SINGLE or metric == to_all.figure.metric:
+    if to_all.shown.topic is not figures.SINGLE_MULTICAST or metric == to_all.figure.metric:
         return []
-    figure = replace(figures.figure(metric), unit=to_all.figure.unit)
+    figure = replace(figures.make_figure(metric), unit=to_all.figure.unit)
     noun = f"the time to reach half of the {to_all.hosts}"
     half = replace(to_all, figure=figure, noun=noun, alpha=_TIME_TO_HALF_ALPHA)
     is_needed = any(to_all.obstacle(row) and half.applies(row) for row in rows)
@@ -327,7 +343,7 @@ def _choose_time_to_half(to_all: Measure, rows: Sequence[Row]) -> list[Measure]:
 
 
 def _choose_detector_measures(
-    rows: Sequence[Row], shown: Figures, *, times: bool = True
+    rows: Sequence[Row], shown: SummaryFigures, *, times: bool = True
 ) -> list[Measure]:
     """Returns the detection times, mistakes and cost of failure detectors. The mistakes (false
     positives, or "false convictions") are a count if all cells have one size and duration, and
@@ -341,11 +357,13 @@ def _choose_detector_measures(
     if not has_equal_runs and any("false_conviction_rate" in row for row in rows):
         mistakes = {"false_conviction_rate": (MISTAKES, "the false positive rate")}
     nouns = (nouns if times else {}) | mistakes | {"sent_bytes_per_second": (COST, "the cost")}
-    found = [Measure(kind, figures.figure(m), noun, shown) for m, (kind, noun) in nouns.items()]
+    found = [
+        Measure(kind, figures.make_figure(m), noun, shown) for m, (kind, noun) in nouns.items()
+    ]
     return [each for each in found if any(map(each.applies, rows))]
 
 
-def _choose_load_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
+def _choose_load_measures(rows: Sequence[Row], shown: SummaryFigures) -> list[Measure]:
     found = []
     for load in load_metric.choose_loads(rows):
         if all(row.get("subnets") == 1 and load.mean(row).value == 0 for row in rows):
@@ -354,7 +372,7 @@ def _choose_load_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     return found
 
 
-def make_load_measure(load: load_metric.Load, shown: Figures) -> Measure:
+def make_load_measure(load: load_metric.Load, shown: SummaryFigures) -> Measure:
     has_own_name = load.place in (load_metric.CORE, load_metric.BETWEEN_GROUPS)
     noun = f"the {load.head}" if has_own_name else f"{load.place.with_article}'s load"
     return Measure(LOAD, load, noun, shown, load.place)
@@ -370,7 +388,7 @@ def compare_means(one: Mean, other: Mean, alpha: float) -> str:
         return SIGNIFICANT
     if not (low.has_variance or high.has_variance):
         return SAME if math.isclose(low.value, high.value, rel_tol=1e-4) else UNTESTED
-    return SAME if high.less(low).high <= ALIKE * low.value else NOT_SIGNIFICANT
+    return SAME if high.minus(low).high <= EQUIVALENCE_MARGIN * low.value else NOT_SIGNIFICANT
 
 
 def compute_ratio_interval(

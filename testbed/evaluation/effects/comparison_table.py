@@ -23,7 +23,7 @@ from testbed.evaluation.effects.compared_measures import SIGNIFICANT, Measure
 from testbed.evaluation.effects.contrasts import CellComparison, MeasureEffect
 from testbed.evaluation.rows import figures, row_settings
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import Figures
+from testbed.evaluation.rows.figures import SummaryFigures
 
 _MAX_HEADLINE_LINES = 10
 """The maximum number of comparisons and headings that the headline states in full. If there are
@@ -42,7 +42,7 @@ class Table:
     has saved several kinds of run; else ""."""
     is_paired: bool
     """Whether the second half of the rows is compared with the first half, as in `compare`."""
-    shown: Figures
+    shown: SummaryFigures
     """The main metrics of these rows: their success rate, time and cost."""
     cells: Sequence[TableCell]
     """The cells that have a result to compare."""

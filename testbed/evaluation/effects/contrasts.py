@@ -50,7 +50,7 @@ class MeasureEffect:
     part: str = ""
     """The range that `cells` cover, such as "from 8 to 32 hosts", if that is only a part of the
     series; otherwise ""."""
-    with_ends: Sequence[TableCell] = ()
+    cells_with_endpoints: Sequence[TableCell] = ()
     """If `part` is set, the `cells` together with the ends of the whole series. Their means are
     shown, because the comparison's heading names the whole range."""
     untestable: Sequence[TableCell] = ()
@@ -227,7 +227,7 @@ def _find_effect(
         first, last = (effect.cells[at].label(axis) for at in (0, -1))
         shown = [*dict.fromkeys([line[0], *effect.cells, line[-1]])]
         part = f"from {first} to {last}" + (" hosts" if axis == "nodes" else "")
-        effect = replace(effect, part=part, with_ends=shown)
+        effect = replace(effect, part=part, cells_with_endpoints=shown)
     return effect
 
 

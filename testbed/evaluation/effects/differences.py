@@ -26,7 +26,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.errors import UsageError
 from testbed.evaluation.effects import chosen_metrics, compared_measures
-from testbed.evaluation.effects.comparability import ALIKE, Mismatch, find_mismatches
+from testbed.evaluation.effects.comparability import EQUIVALENCE_MARGIN, Mismatch, find_mismatches
 from testbed.evaluation.effects.compared_measures import COVERAGE, SIGNIFICANT, UNTESTED
 from testbed.evaluation.effects.comparison_table import Table, make_comparison_table
 from testbed.evaluation.effects.group_pairs import (
@@ -38,9 +38,9 @@ from testbed.evaluation.effects.groups import Group
 from testbed.evaluation.rows import (
     cell_row,
     cell_summary,
-    equal_terms,
     figures,
     load_metric,
+    measurement_checks,
     percentile_entries,
 )
 from testbed.evaluation.rows.cell_row import Row
@@ -101,7 +101,7 @@ class Difference:
     def figure(self) -> Figure:
         """The metric's heading and unit for display. The numbers here have the metric's own
         `unit`."""
-        return figures.figure(self.metric)
+        return figures.make_figure(self.metric)
 
     @property
     def tested(self) -> bool:
@@ -164,10 +164,15 @@ def compare_groups(one: Group, other: Group, metrics: Sequence[str] = ()) -> Gro
             [each.metric for each in choose_default_columns(rows)],
             choose_load_metrics(rows),
         )
-        if load_metric.CROSSINGS in loads:  # the core load from traces, which has an interval
-            shown = [name for name in shown if name != figures.LOAD]
+        # The core load from traces, which has an interval.
+        if load_metric.INTER_SUBNET_SEND_RATE in loads:
+            shown = [name for name in shown if name != figures.CORE_LOAD_METRIC]
         metrics = [*dict.fromkeys([*chosen_metrics.list_available_metrics(rows), *shown, *loads])]
-        metrics = [name for name in metrics if len(equal_terms.list_host_shares(name, rows)) < 2]
+        metrics = [
+            name
+            for name in metrics
+            if len(measurement_checks.list_host_percentages(name, rows)) < 2
+        ]
     comparison = compare(one, other, metrics)
     missing = _describe_missing_metrics((one, other), metrics) if has_chosen_metrics else {}
     if not comparison.rows and missing.keys() >= {*metrics}:
@@ -199,7 +204,8 @@ def _describe_missing_metrics(groups: Sequence[Group], metrics: Sequence[str]) -
         lacking = [
             (group.name, rows)
             for group, rows in zip(groups, valid, strict=True)
-            if rows and not any(name in r or equal_terms.is_unmeasurable(name, r) for r in rows)
+            if rows
+            and not any(name in r or measurement_checks.is_unmeasurable(name, r) for r in rows)
         ]
         if lacking:
             side, rows = lacking[0]
@@ -389,29 +395,38 @@ def _assess_comparability(
 ) -> dict[str, Any]:
     """Returns whether two rows are `comparable` in a metric, and a `note` that says why not, or how
     the metric was counted."""
-    if metric in outcomes.ARRIVAL_TIMES and any(figures.hosts("missed", row) for row in pair):
+    if metric in outcomes.ARRIVAL_TIME_METRICS and any(
+        figures.count_hosts("missed", row) for row in pair
+    ):
         return {"note": "runs missed hosts", "comparable": False}
-    if any(equal_terms.omits_delay(metric, row) for row in pair):
-        return {"note": Mismatch.IGNORED_RATES.value, "comparable": False}
-    if is_cut_short or any(equal_terms.is_lower_bound(metric, row) for row in pair):
+    if any(measurement_checks.omits_transmission_delay(metric, row) for row in pair):
+        return {"note": Mismatch.IGNORED_LINK_RATES.value, "comparable": False}
+    if is_cut_short or any(measurement_checks.is_lower_bound(metric, row) for row in pair):
         return {"note": "horizon_rounds cut the count short", "comparable": False}
-    count_end_text = figures.figure(metric).counted(pair)
+    count_end_text = figures.make_figure(metric).counted(pair)
     mismatch = next(find_mismatches(metric, pair, alpha=ALPHA), None)
-    fractions = equal_terms.list_host_shares(metric, pair)
+    fractions = measurement_checks.list_host_percentages(metric, pair)
     hosts = f"to {fractions[0]} of the hosts" if len(fractions) == 1 else ""
-    if equal_terms.is_in_seconds(metric) and mismatch in (None, Mismatch.ROUND_LENGTHS):
+    if measurement_checks.is_in_seconds(metric) and mismatch in (
+        None,
+        Mismatch.UNEQUAL_ROUND_LENGTHS,
+    ):
         no_interval = dict.fromkeys(percentile_entries.explain_missing_intervals(metric, pair))
-        notes = filter(None, [equal_terms.describe_rounds_of_rows(pair), hosts, *no_interval])
+        notes = filter(
+            None, [measurement_checks.describe_rounds_of_rows(pair), hosts, *no_interval]
+        )
         return {"note": "; ".join(notes), "comparable": not mismatch}
-    if any(equal_terms.omits_backlog(metric, row) for row in pair):
+    if any(measurement_checks.omits_queued_bytes(metric, row) for row in pair):
         return {"note": "bytes were still queued at the end", "comparable": False}
     if mismatch:
         note = (
-            f"{mismatch} {count_end_text}" if mismatch is Mismatch.PARTIAL_COST else mismatch.value
+            f"{mismatch} {count_end_text}"
+            if mismatch is Mismatch.TOTAL_AND_PARTIAL_COST
+            else mismatch.value
         )
         return {"note": note, "comparable": False}
-    if metric == load_metric.CROSSINGS:
-        return {"note": load_metric.describe_crossings(pair), "comparable": True}
+    if metric == load_metric.INTER_SUBNET_SEND_RATE:
+        return {"note": load_metric.describe_inter_subnet_send_rate(pair), "comparable": True}
     return {"note": f"counted {count_end_text}" if count_end_text else hosts, "comparable": True}
 
 
@@ -433,7 +448,10 @@ def _make_difference(
 ) -> Difference:
     interval = estimate.interval(1 - step.alpha)
     verdict = _classify_difference(interval, one.estimate.value, step.rejected)
-    half_width, margin = (interval.high - interval.low) / 2, ALIKE * abs(one.estimate.value)
+    half_width, margin = (
+        (interval.high - interval.low) / 2,
+        EQUIVALENCE_MARGIN * abs(one.estimate.value),
+    )
     extra_runs = estimates.extra_runs_to_decide(
         min(one.runs, other.runs), estimate.value, half_width, margin
     )
@@ -475,5 +493,5 @@ def _classify_difference(interval: Interval, first: float, differ: bool) -> str:
     "alike" if the interval is within 10% of the `first` mean; otherwise "open"."""
     if differ:
         return HIGHER if interval.low + interval.high > 0 else LOWER
-    margin = ALIKE * abs(first)
+    margin = EQUIVALENCE_MARGIN * abs(first)
     return SAME if -margin <= interval.low and interval.high <= margin else OPEN

@@ -41,12 +41,14 @@ def _test_cells(tables: RunTables, runs_before: Sequence[int]) -> Iterator[Diffe
     runs, batches = metrics.per_run(tables), metrics.per_batch(tables)
     runs = runs[~runs["voided"].astype(bool)].set_index("run")
     runs = runs.reindex(columns=["cell", "kind", "rounds_to_all", "residue"])
-    loads = batches.reindex(columns=["first_run", figures.LOAD]).groupby("first_run").mean()
+    loads = (
+        batches.reindex(columns=["first_run", figures.CORE_LOAD_METRIC]).groupby("first_run").mean()
+    )
     for cell, cell_runs in runs.join(loads).groupby("cell"):
         # A saturated run measures only the load. For other runs, test the time to reach all hosts,
         # and the residue (the fraction of hosts missed).
         is_saturated = cell_runs["kind"].iloc[0] == "saturated"
-        for metric in [figures.LOAD] if is_saturated else ["rounds_to_all", "residue"]:
+        for metric in [figures.CORE_LOAD_METRIC] if is_saturated else ["rounds_to_all", "residue"]:
             ranks = cell_runs[metric].dropna().rank()
             by_save = ranks.groupby(pd.Index(np.searchsorted(runs_before, ranks.index)))
             if by_save.ngroups > 1 and ranks.var() > 0:

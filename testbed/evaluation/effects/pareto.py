@@ -12,7 +12,7 @@ from typing import NamedTuple
 from testbed.analysis.metrics.registry import traits
 from testbed.evaluation.effects.comparability import find_mismatches
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.cell_summary import LEVEL
+from testbed.evaluation.rows.cell_summary import CONFIDENCE_LEVEL
 from testbed.evaluation.rows.figures import Mean
 
 
@@ -55,6 +55,7 @@ def _beats(winner: Candidate, loser: Candidate) -> bool:
         and all(own.value <= other.value for own, other in pairs)
         and not any(any(find_mismatches(name, [winner.row, loser.row])) for name in winner.means)
         and any(
-            math.isinf(other.value) or own.is_below(other, (1 - LEVEL) / 2) for own, other in pairs
+            math.isinf(other.value) or own.is_below(other, (1 - CONFIDENCE_LEVEL) / 2)
+            for own, other in pairs
         )
     )

@@ -4,7 +4,7 @@ links' rate limits."""
 
 from collections.abc import Sequence
 
-from testbed.evaluation.rows import equal_terms
+from testbed.evaluation.rows import measurement_checks
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.figures import Figure, Mean
 
@@ -28,7 +28,7 @@ def depends_on_rates(figure: Figure, rows: Sequence[Row], alpha: float) -> bool:
     significantly with the transmission delay added to the faster one."""
     if not any(figure.metric in row.get("omitted_delay", ()) for row in rows):
         return False
-    if any(equal_terms.omits_delay(figure.metric, row) for row in rows):
+    if any(measurement_checks.omits_transmission_delay(figure.metric, row) for row in rows):
         return True
     faster, slower = sorted((rows[0], rows[-1]), key=lambda row: figure.mean(row).value)
     # `factor` converts the metric's unit to the displayed one, in which the means are given.

@@ -11,7 +11,7 @@ from typing import Any
 
 from testbed.evaluation.rows import cell_row, row_settings
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.cell_summary import names
+from testbed.evaluation.rows.cell_summary import make_row_labels
 from testbed.evaluation.rows.figures import has_result
 
 _FIXED_SETTINGS = ("nodes", "loss_ratio")
@@ -87,13 +87,17 @@ def _find_numeric_series(rows: Sequence[Row], swept: Sequence[str], loss: str) -
     if len({each[key] for each in settings}) != len(rows):
         return None
     values = [describe_setting(key, cell_row.merge(row, each)) for each, row in pairs]
-    return Varied([row for _, row in pairs], names(rows[:1]) * len(rows), values, key, loss)
+    return Varied(
+        [row for _, row in pairs], make_row_labels(rows[:1]) * len(rows), values, key, loss
+    )
 
 
 def label_rows(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[str]:
     """Returns the protocol of each row, with the settings, also swept ones, that tell it apart."""
     settings = row_settings.find_varied(rows, swept)
-    return row_settings.name_rows(settings, but=row_settings.list_paired_with_size(settings))
+    return row_settings.name_rows(
+        settings, omitted_settings=row_settings.list_paired_with_size(settings)
+    )
 
 
 def describe_setting(key: str, *rows: Row) -> str:

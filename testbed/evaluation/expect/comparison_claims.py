@@ -22,13 +22,13 @@ from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, com
 from testbed.analysis.stats.ratio_tests import PairTest, Side
 from testbed.evaluation.effects import baseline_choice, chosen_metrics, compared_measures, contrasts
 from testbed.evaluation.effects.axes import BY_PROTOCOL, Grid, TableCell, group_by
-from testbed.evaluation.effects.comparability import ALIKE, choose_coverage
+from testbed.evaluation.effects.comparability import EQUIVALENCE_MARGIN, choose_coverage
 from testbed.evaluation.expect import remedy_text, series_obstacles, unequal_sides
-from testbed.evaluation.expect.remedy_text import Advise
+from testbed.evaluation.expect.remedy_text import RemedyWriter
 from testbed.evaluation.expect.series_obstacles import Evidence
 from testbed.evaluation.rows import cell_row, figures, row_settings, run_kinds
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.cell_summary import LEVEL
+from testbed.evaluation.rows.cell_summary import CONFIDENCE_LEVEL
 from testbed.experiment.expect.bound import Bound, list_limits
 from testbed.spelling import MAX_NAMED, join_words
 from testbed.verdicts import more_runs_advice
@@ -102,7 +102,9 @@ class _Pair:
 
 
 def evaluate_comparisons(
-    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = remedy_text.describe_remedy
+    rows: Sequence[Row],
+    swept: Sequence[str] = (),
+    advise: RemedyWriter = remedy_text.describe_remedy,
 ) -> list[Verdict]:
     """Returns a verdict for each claimed comparison and each protocol that it is about."""
     verdicts = []
@@ -296,13 +298,13 @@ def _measure_side(metric: str, row: Row, *, is_delayed: bool = False) -> Side:
     """Returns one side of a comparison, plus the delay that virtual time omits if it `is_delayed`.
     Near 0 or 1, the sample variance of a fraction is unreliable. So its interval is widened to at
     least the binomial interval for 0 events in that many runs."""
-    shown = figures.figure(metric)
+    shown = figures.make_figure(metric)
     mean = replace(shown, factor=1.0).mean(row)
     if is_delayed:
         mean = mean.plus(row.get("omitted_delay", {}).get(metric, 0))
     if traits(metric).is_share and mean.is_testable:
         low, high = (mean.low, mean.high) if mean.low <= mean.high else (mean.value, mean.value)
-        unseen = Proportion(0, mean.samples).interval(LEVEL).high
+        unseen = Proportion(0, mean.samples).interval(CONFIDENCE_LEVEL).high
         if low == 0:
             mean = replace(mean, low=low, high=max(high, unseen), binomial_trials=mean.samples)
         elif high == 1:
@@ -316,7 +318,7 @@ def make_side(mean: figures.Mean) -> Side:
     student = mean.estimate
     if not mean.binomial_trials:
         return Side(student, student, mean.samples)
-    widths = Estimate(0.0, 1.0, student.df).interval(LEVEL).high
+    widths = Estimate(0.0, 1.0, student.df).interval(CONFIDENCE_LEVEL).high
     down, up = (replace(student, se=abs(x - mean.value) / widths) for x in (mean.low, mean.high))
     return Side(down, up, mean.samples)
 
@@ -331,7 +333,7 @@ def _select_significant_pairs(
     if not pairs:
         return []
     rows = [cell.row for cell in cells]
-    shown = figures.of(rows)
+    shown = figures.choose_summary_figures(rows)
     defaults = compared_measures.choose_measures(rows, shown, has_misses=False)
     columns = chosen_metrics.choose_columns(rows, shown, defaults)
     measure = next(each for each in columns if each.figure.metric == metric)
@@ -364,13 +366,13 @@ def _evaluate_protocol(
     assert worst.ratio is not None
     # Use the confidence level of the test that could decide. If the ratio violates the claim, that
     # is the test for refutation, which is also corrected for the number of pairs.
-    tests = worst.tests * (1 if bound.keeps(worst.ratio.value) else among)
-    level = 1 - (1 - LEVEL) / tests
+    tests = worst.tests * (1 if bound.is_met_by(worst.ratio.value) else among)
+    level = 1 - (1 - CONFIDENCE_LEVEL) / tests
     low, high = worst.ratio.interval(level)
     change = None if refuting else _choose_more_runs(failing, factor)
     if failing and not (refuting or change):
         reasons.insert(0, "that is at the limit, so claim a looser factor")
-    elif change and bound.keeps(low) == bound.keeps(high):
+    elif change and bound.is_met_by(low) == bound.is_met_by(high):
         reasons.insert(0, _NOT_SIGNIFICANT if low < high else _NO_VARIANCE)
     if failing or len(pairs) == 1:
         shown = _describe_ratio(worst.ratio.value, Interval(low, high), factor, worst.where)
@@ -480,8 +482,12 @@ def _describe_coverages(pairs: Sequence[_Pair], metric: str) -> list[str]:
         shown = choose_coverage(rows)
         if shown.topic and rows[1:] and not traits(metric).is_share:
             own, other = (100 * shown.share(row) for row in rows)
-            noun = "failure reports made" if shown.topic is figures.MEMBERS else "coverage"
-            text = f"{figures.part_of(own, 100)}% against {figures.part_of(other, 100)}%"
+            noun = (
+                "failure reports made" if shown.topic is figures.FAILURE_DETECTION else "coverage"
+            )
+            own_percent = figures.format_part_of_whole(own, 100)
+            other_percent = figures.format_part_of_whole(other, 100)
+            text = f"{own_percent}% against {other_percent}%"
             gaps[abs(own - other)] = f"{noun} {text} {pair.where}".strip()
     return [gaps[max(gaps)]] if any(gaps) else []
 
@@ -500,12 +506,11 @@ def _choose_more_runs(pairs: Sequence[_Pair], factor: float) -> Change | None:
         assert pair.ratio is not None
         gaps = ratio_tests.estimate_gaps(pair.ratio.own, pair.ratio.baseline, factor)
         gap = max(gaps, key=lambda gap: gap.se)
-        half_width = gap.interval(LEVEL).high - gap.value
+        half_width = gap.interval(CONFIDENCE_LEVEL).high - gap.value
         needed = (half_width / gap.value) ** 2 if gap.value else math.inf if half_width else 1
-        # `RESERVE` is a safety factor on the estimated number of runs.
-        needed = more_runs_advice.RESERVE * max(needed, 1)
+        needed = more_runs_advice.RUN_SAFETY_FACTOR * max(needed, 1)
         runs = max(cell.row["runs"] for cell in pair.cells)
-        is_narrow = half_width < ALIKE * factor * pair.ratio.baseline.up.value
+        is_narrow = half_width < EQUIVALENCE_MARGIN * factor * pair.ratio.baseline.up.value
         if is_narrow and needed > _MAX_FACTOR and needed * runs > _MAX_RUNS:
             return None
         wanted = more_runs_advice.scale_settings({"repeats": runs}, min(needed, _MAX_FACTOR))

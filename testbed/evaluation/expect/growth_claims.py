@@ -23,7 +23,7 @@ from testbed.analysis.stats import growth_tests
 from testbed.analysis.stats.growth_classes import Growth
 from testbed.evaluation.effects.axes import Grid, TableCell, group_by
 from testbed.evaluation.expect import remedy_text, series_obstacles
-from testbed.evaluation.expect.remedy_text import Advise
+from testbed.evaluation.expect.remedy_text import RemedyWriter
 from testbed.evaluation.expect.series_obstacles import Evidence
 from testbed.evaluation.rows import figures, row_settings, run_kinds
 from testbed.evaluation.rows.cell_row import Row
@@ -35,7 +35,9 @@ from testbed.verdicts.verdict import BOUND, INCONCLUSIVE, Curve, Finding, Verdic
 
 
 def evaluate_growth_rates(
-    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = remedy_text.describe_remedy
+    rows: Sequence[Row],
+    swept: Sequence[str] = (),
+    advise: RemedyWriter = remedy_text.describe_remedy,
 ) -> list[Verdict]:
     """Returns a verdict for each claimed growth rate and each series of sizes among the summary
     rows."""
@@ -97,11 +99,11 @@ def _name_series(settings: Mapping[str, Any], kind: str) -> Iterator[str]:
 
 
 def _evaluate_series(
-    cells: Sequence[Evidence], name: str, settings: Mapping[str, Any], advise: Advise
+    cells: Sequence[Evidence], name: str, settings: Mapping[str, Any], advise: RemedyWriter
 ) -> Verdict:
     rows, entries = [cell.row for cell in cells], [cell.entry for cell in cells]
     bound, metric, rate = (entries[0][key] for key in ("bound", "metric", "law"))
-    figure = figures.figure(metric)
+    figure = figures.make_figure(metric)
     means = {row["nodes"]: replace(figure, factor=1.0).mean(row).estimate for row in rows}
     growth, obstacle = Growth(means), next(_find_obstacles(cells), None)
     problems = series_obstacles.list_unreliability_reasons(cells)
@@ -150,7 +152,7 @@ def _evaluate_series(
 
 
 def _note_missed_hosts(metric: str, rows: Sequence[Row]) -> tuple[str, ...]:
-    has_misses = any(figures.hosts("missed", row) for row in rows)
+    has_misses = any(figures.count_hosts("missed", row) for row in rows)
     return ("missed hosts are excluded",) if has_misses and traits(metric).kind == "time" else ()
 
 
@@ -161,7 +163,7 @@ def _test_means(
     and the sizes that need them. The factor is 0 if the growth rate is decided, or more runs would
     not help."""
     least = growth_tests.count_min_runs(is_saturated=figures.is_saturated([tested[0].row]))
-    figure = figures.figure(tested[0].entry["metric"])
+    figure = figures.make_figure(tested[0].entry["metric"])
     fewest = min(tested, key=lambda cell: figure.mean(cell.row).samples)
     if (samples := figure.mean(fewest.row).samples) < least:
         reason = f"too few independent runs {fewest.where}"
@@ -209,7 +211,7 @@ def _format_end_means(figure: figures.Figure, rows: Sequence[Row]) -> str:
 
 
 def _format_mean(value: float) -> str:
-    return f"{value:.1f}" if 1 <= value < 9.95 else figures.number(value)
+    return f"{value:.1f}" if 1 <= value < 9.95 else figures.format_number(value)
 
 
 def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Flaw]:
@@ -231,8 +233,7 @@ def _add_runs(rows: Sequence[Row], rate: str, factor: float, uncertain: Sequence
     """Returns the change that multiplies the runs of the `uncertain` sizes by `factor`, and adds
     any sizes that the growth rate still needs."""
     fewest = min(row["runs"] for row in rows if row["nodes"] in uncertain)
-    # `RESERVE` is a safety factor on the estimated number of runs.
-    settings = {"repeats": math.ceil(more_runs_advice.RESERVE * factor * fewest)}
+    settings = {"repeats": math.ceil(more_runs_advice.RUN_SAFETY_FACTOR * factor * fewest)}
     sizes = [row["nodes"] for row in rows]
     if growth_laws.complete_sizes(sizes, rate) == sizes:
         return Change("Add runs", settings)

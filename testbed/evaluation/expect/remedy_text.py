@@ -20,7 +20,7 @@ _METHODS = {"core_load": "measure_load", "latency": "measure_spread"}
 """The method by which a script measures the same as each experiment."""
 
 
-Advise = Callable[[Change, Sequence[Row]], str]
+RemedyWriter = Callable[[Change, Sequence[Row]], str]
 """A function that describes a change to the cells with these rows, as a remedy."""
 
 
@@ -67,7 +67,7 @@ def merge_sizes(change: Change, rows: Sequence[Row], *, always: bool = False) ->
 
 
 def add_bound_remedies(
-    verdicts: Sequence[Verdict], rows: Sequence[Row], advise: Advise
+    verdicts: Sequence[Verdict], rows: Sequence[Row], advise: RemedyWriter
 ) -> list[Verdict]:
     """Returns the verdicts on bounds. Each open one has the remedy for all cells of its bound."""
     remedies = {
@@ -83,7 +83,7 @@ def add_bound_remedies(
 
 
 def describe_bound_remedy(
-    cells: Sequence[Mapping[str, Any]], rows: Sequence[Row], advise: Advise
+    cells: Sequence[Mapping[str, Any]], rows: Sequence[Row], advise: RemedyWriter
 ) -> str:
     """Returns one remedy for the changes that would decide a bound in its cells; "" if there are
     none. A change that replaces the claim is returned without the others. Otherwise the settings of

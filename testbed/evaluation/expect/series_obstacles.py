@@ -11,17 +11,17 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from testbed.analysis.metrics.registry import display, traits
-from testbed.analysis.queries.outcomes import ARRIVAL_TIMES
+from testbed.analysis.queries.outcomes import ARRIVAL_TIME_METRICS
 from testbed.analysis.stats.growth_tests import MIN_RUNS
 from testbed.evaluation.effects import chosen_metrics, compared_measures
-from testbed.evaluation.effects.comparability import ALIKE, Mismatch, find_mismatches
+from testbed.evaluation.effects.comparability import EQUIVALENCE_MARGIN, Mismatch, find_mismatches
 from testbed.evaluation.rows import figures, percentile_entries
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.equal_terms import is_in_seconds, omits_delay
+from testbed.evaluation.rows.measurement_checks import is_in_seconds, omits_transmission_delay
 from testbed.experiment.expect.bound import Bound, format_expect_argument
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.verdicts.bounds.flaws import IGNORED_RATES, Flaw
-from testbed.verdicts.bounds.reliability import BEFORE_FAULT, explain_unfired_timer
+from testbed.verdicts.bounds.reliability import ENDED_BEFORE_FAULT, explain_unfired_timer
 from testbed.verdicts.bounds.remedies import Change
 
 _DETAILS = (
@@ -40,7 +40,12 @@ _DETAILS = (
 _ROUND_COVERAGES = (0.999, 0.99, 0.95, 0.9, 0.8, 0.7, 0.6, 0.5)
 """The fractions of the hosts, all round numbers, that a suggested weaker claim may require to be
 reached."""
-_ONE_SIDED = (Mismatch.WINDOWS, Mismatch.PARTIAL_COST, Mismatch.COVERAGE, Mismatch.IGNORED_RATES)
+_ONE_SIDED = (
+    Mismatch.UNEQUAL_AVERAGING_PERIODS,
+    Mismatch.TOTAL_AND_PARTIAL_COST,
+    Mismatch.UNEQUAL_COVERAGE,
+    Mismatch.IGNORED_LINK_RATES,
+)
 """The mismatches that bias only one side of a comparison, in a known direction. The module
 `unequal_sides` or the test of the ratio handles them."""
 
@@ -66,7 +71,7 @@ def find_obstacles(cells: Sequence[Evidence]) -> Iterator[Flaw]:
         )
     if not any(bound.metric in row for row in rows):
         yield Flaw(f"these runs have no {bound.metric}; `testbed list metrics` describes it")
-    measure = chosen_metrics.make_measure(bound.metric, rows, figures.of(rows))
+    measure = chosen_metrics.make_measure(bound.metric, rows, figures.choose_summary_figures(rows))
     # If a cell is stuck, the longer horizon that another cell suggests may not help.
     for cell in sorted(cells, key=lambda cell: not cell.entry["is_stuck"]):
         yield from _check_early_end(cell, bound, measure, rows)
@@ -79,7 +84,7 @@ def find_obstacles(cells: Sequence[Evidence]) -> Iterator[Flaw]:
 def find_too_few_runs(cells: Sequence[Evidence]) -> Iterator[Flaw]:
     """Yields an obstacle for each cell whose mean has no useful interval."""
     for row, entry, where in cells:
-        mean = figures.figure(entry["metric"]).mean(row)
+        mean = figures.make_figure(entry["metric"]).mean(row)
         for reason in percentile_entries.explain_missing_intervals(entry["metric"], [row]):
             repeats = PERCENTILES[entry["metric"]].min_runs * row["runs"] // mean.samples
             more = Change("Add runs", {"repeats": max(repeats, 2 * row["runs"])})
@@ -95,7 +100,7 @@ def list_unreliability_reasons(cells: Sequence[Evidence]) -> list[str]:
     """Returns the reasons why these cells cannot support a claim, although they may refute it."""
     problems = [problem for cell in cells for problem in cell.entry["doubts"]]
     if any(cell.row.get("runs_before_fault") for cell in cells):
-        problems.append(BEFORE_FAULT)
+        problems.append(ENDED_BEFORE_FAULT)
     return [*dict.fromkeys(problems)]
 
 
@@ -127,17 +132,19 @@ def _check_early_end(
     cell: Evidence, bound: Bound, measure: compared_measures.Measure, rows: Sequence[Row]
 ) -> Iterator[Flaw]:
     row, entry, where = cell
-    is_stopped = figures.stopped(row) and not (row.get("stalled_rounds") or _compares_misses(bound))
+    is_stopped = figures.count_stopped_runs(row) and not (
+        row.get("stalled_rounds") or _compares_misses(bound)
+    )
     if is_stopped and entry["is_stuck"]:
         # A faulty protocol looks the same as a slow one, so no command is suggested.
         yield Flaw(
             f"runs {where} missed hosts, and reached no new host in their last rounds; "
             "a longer horizon_rounds may help"
         )
-    if omits_delay(bound.metric, row):
+    if omits_transmission_delay(bound.metric, row):
         yield IGNORED_RATES
     is_cut = measure.is_lower_bound(row) or (
-        row.get("runs_cut_short") and measure.mixes_counts(rows)
+        row.get("runs_cut_short") and measure.mixes_counting_periods(rows)
     )
     if is_stopped or is_cut:
         longest = max(each.get("last_stopped_after_rounds") or 0 for each in rows)
@@ -150,13 +157,12 @@ def _check_missed_hosts(
 ) -> Iterator[Flaw]:
     row, where, shown = cell.row, cell.where, measure.shown
     is_to_reach = traits(bound.metric).is_infinite_if_missed
-    # The topic says what the runs measure. `best` is None if that is only a load, and `MEMBERS`
-    # stands for failure detection. `share` is the fraction of success, such as of the hosts
-    # reached.
+    # The topic says what the runs measure. `best` is None if that is only a load. `share` is the
+    # fraction of success, such as of the hosts reached.
     has_coverage = shown.topic is not None and shown.topic.best is not None
-    has_low_coverage = has_coverage and shown.share(row) < 1 - ALIKE
+    has_low_coverage = has_coverage and shown.share(row) < 1 - EQUIVALENCE_MARGIN
     if has_low_coverage and not (_compares_misses(bound) or is_to_reach):
-        if shown.topic is not figures.MEMBERS:
+        if shown.topic is not figures.FAILURE_DETECTION:
             reason = (
                 f"runs {where} missed more than 10% of the hosts; let the hosts gossip for longer"
             )
@@ -186,7 +192,8 @@ def suggest_fewer_hosts(cells: Sequence[Evidence], bound: Bound) -> Change | Non
     reached = min(cell.entry.get("min_coverage", 0) for cell in cells)
     hosts = next((each for each in _ROUND_COVERAGES if each <= round(reached, 9)), None)
     if not (
-        hosts and (traits(bound.metric).is_infinite_if_missed or bound.metric in ARRIVAL_TIMES)
+        hosts
+        and (traits(bound.metric).is_infinite_if_missed or bound.metric in ARRIVAL_TIME_METRICS)
     ):
         return None
     unit = "seconds" if is_in_seconds(bound.metric) else "rounds"
@@ -210,8 +217,8 @@ def _check_comparability(rows: Sequence[Row], bound: Bound) -> Iterator[Flaw]:
     """Yields the reasons why the means of the rows are not comparable."""
     longest_s = max(row["round_s"] or 0 for row in rows)
     changes = {
-        Mismatch.ROUND_LENGTHS: Change("Use the same round length", {"round_s": longest_s}),
-        Mismatch.IGNORED_RATES: IGNORED_RATES.remedy,
+        Mismatch.UNEQUAL_ROUND_LENGTHS: Change("Use the same round length", {"round_s": longest_s}),
+        Mismatch.IGNORED_LINK_RATES: IGNORED_RATES.remedy,
     }
     for mismatch in find_mismatches(bound.metric, rows):
         if not (bound.baseline and mismatch in _ONE_SIDED):

@@ -16,7 +16,7 @@ from testbed.analysis.metrics.registry import traits
 from testbed.evaluation.effects import comparability
 from testbed.evaluation.expect import series_obstacles
 from testbed.evaluation.expect.series_obstacles import Evidence
-from testbed.evaluation.rows import equal_terms, figures, load_metric, row_settings
+from testbed.evaluation.rows import figures, load_metric, measurement_checks, row_settings
 from testbed.evaluation.rows.cell_row import Row, has_partial_costs, is_program, is_stream
 from testbed.experiment.expect.bound import Bound
 from testbed.verdicts.bounds.censoring import SENDS_TO_ALL
@@ -32,7 +32,7 @@ def find_biased_side(cells: Sequence[Evidence], bound: Bound) -> tuple[Row, Flaw
     is the higher one."""
     rows, metric = [cell.row for cell in cells], bound.metric
     endless = [cell for cell in cells if has_partial_costs(cell.row)]
-    if equal_terms.depends_on_stopping(metric) and len(endless) == 1:
+    if measurement_checks.depends_on_stopping(metric) and len(endless) == 1:
         row, kind = endless[0].row, traits(metric).kind
         change = _suggest_equal_count(row, rows, bound)
         is_variant = rows[0]["protocol"] == rows[1]["protocol"]
@@ -42,7 +42,9 @@ def find_biased_side(cells: Sequence[Evidence], bound: Bound) -> tuple[Row, Flaw
         can_lose = kind == "peak" or (kind == "cost" and not has_total)
         bias = Bias.TOO_LOW if can_lose else Bias.UNKNOWN
         return row, Flaw(_explain_endless(name, metric), bias, change)
-    if short := comparability.rewards_giving_up(metric) and comparability.find_lower_coverage(rows):
+    if short := comparability.improves_by_missing_hosts(
+        metric
+    ) and comparability.find_lower_coverage(rows):
         change = series_obstacles.suggest_fewer_hosts(cells, bound)
         if metric in ("traffic_to_last", SENDS_TO_ALL):
             change = change_metric("Test a different claim, on the totals", bound, "traffic")
@@ -84,7 +86,7 @@ def complete_change(
     if (
         not change
         and bound.metric == SENDS_TO_ALL
-        and any(figures.hosts("missed", r) for r in rows)
+        and any(figures.count_hosts("missed", r) for r in rows)
     ):
         if biased_side := find_biased_side(cells, bound):
             _, flaw = biased_side
@@ -92,9 +94,13 @@ def complete_change(
         return change_metric(_WEAKER_CLAIM, bound, "traffic_to_last")
     if not change or change.experiment:
         return change
-    if equal_terms.depends_on_stopping(bound.metric):
+    if measurement_checks.depends_on_stopping(bound.metric):
         return change._replace(settings={**change.settings, **_find_rule_for_pair(rows)})
-    means = (figures.figure(bound.metric).mean(r).value for r in rows if not figures.stopped(r))
+    means = (
+        figures.make_figure(bound.metric).mean(r).value
+        for r in rows
+        if not figures.count_stopped_runs(r)
+    )
     weaker = math.inf in means and series_obstacles.suggest_fewer_hosts(cells, bound)
     if weaker and not change.claim:
         action = f"{change.action}, with a weaker claim"
@@ -112,16 +118,17 @@ def _suggest_equal_count(endless: Row, rows: Sequence[Row], bound: Bound) -> Cha
         return Change("Count both only until the last delivery", settings)
     if rule := _find_rule_for_pair(rows):
         return Change(f"Give {endless['protocol']} a stopping rule", rule)
-    # `CROSSINGS` is the core load from the senders' traces, which ends at the last delivery.
-    if metric == figures.LOAD and load_metric.has_crossings(rows):
-        return change_metric(_WEAKER_CLAIM, bound, load_metric.CROSSINGS)
+    # `INTER_SUBNET_SEND_RATE` is the core load from the senders' traces, which ends at the last
+    # delivery.
+    if metric == figures.CORE_LOAD_METRIC and load_metric.has_inter_subnet_send_rate(rows):
+        return change_metric(_WEAKER_CLAIM, bound, load_metric.INTER_SUBNET_SEND_RATE)
     if metric == "traffic" and not comparability.find_lower_coverage(rows):
         return change_metric(_WEAKER_CLAIM, bound, "traffic_to_last")
     total = find_total_for_rate(metric)
     if traits(metric).kind == "rate" and all(total in row for row in rows):
         return change_metric("Test a different claim, on the packets per multicast", bound, total)
     if traits(metric).kind in ("cost", "peak") and endless.get("ends_at_last_delivery"):
-        rounds = max(figures.figure("run_rounds").mean(row).value for row in rows)
+        rounds = max(figures.make_figure("run_rounds").mean(row).value for row in rows)
         return Change(
             f"Count {endless['protocol']} for longer", {"linger_rounds": math.ceil(rounds)}
         )
@@ -130,7 +137,7 @@ def _suggest_equal_count(endless: Row, rows: Sequence[Row], bound: Bound) -> Cha
 
 def describe_stopping_rules(rows: Sequence[Row], metric: str) -> Iterator[str]:
     """Yields a note on what ended the count of each side, if the metric depends on that."""
-    for row in rows if equal_terms.depends_on_stopping(metric) else ():
+    for row in rows if measurement_checks.depends_on_stopping(metric) else ():
         if (rule := row_settings.get_retention(row.get("settings", {}))) and not has_partial_costs(
             row
         ):

@@ -18,7 +18,7 @@ from testbed.analysis.queries import cell_choice
 from testbed.analysis.queries.cell_choice import Configuration, list_configurations
 from testbed.analysis.queries.cell_conditions import read_conditions
 from testbed.evaluation.expect import comparison_claims, growth_claims, remedy_text
-from testbed.evaluation.expect.remedy_text import Advise
+from testbed.evaluation.expect.remedy_text import RemedyWriter
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.cell_summary import summarize_cells
 from testbed.experiment.expect.bound import (
@@ -59,7 +59,9 @@ def select_numeric_bounds(verdicts: Iterable[Verdict]) -> list[Verdict]:
 
 
 def evaluate_series(
-    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = remedy_text.describe_remedy
+    rows: Sequence[Row],
+    swept: Sequence[str] = (),
+    advise: RemedyWriter = remedy_text.describe_remedy,
 ) -> list[Verdict]:
     """Returns the verdicts on growth rates and comparisons, which span several summary rows."""
     return [
@@ -89,7 +91,7 @@ def combine_trials(
     trials: Iterable[TrialVerdicts],
     rows: Sequence[Row],
     swept: Sequence[str],
-    advise: Advise = remedy_text.describe_remedy,
+    advise: RemedyWriter = remedy_text.describe_remedy,
 ) -> list[Verdict]:
     """Returns the verdicts on growth rates and comparisons across the `rows` of all trials, and
     then the verdicts on the numeric bounds of each trial."""
@@ -118,7 +120,7 @@ def combine_trials(
     return verdicts
 
 
-def _advise_addition(missing: Configuration, rows: Sequence[Row], advise: Advise) -> str:
+def _advise_addition(missing: Configuration, rows: Sequence[Row], advise: RemedyWriter) -> str:
     """Returns the remedy for a configuration without runs. `--extend` applies a setting to all
     protocols, so the advice need not name one. It cannot add a protocol that never ran, because the
     result does not record that protocol's file."""

@@ -54,10 +54,10 @@ from testbed.records.tables import CELL, RunTables, cached_frame
 from testbed.verdicts.bounds import cell_evidence, censoring, looks, means, thresholds
 lazy from testbed.analysis.queries.load.core_choice import find_busier_than_core
 
-LEVEL = 0.95
+CONFIDENCE_LEVEL = 0.95
 """The confidence level of the intervals."""
 _MTU = 1500
-MAX_OMITTED = 0.05
+MAX_OMITTED_DELAY_RATIO = 0.05
 """Virtual time ignores the links' rates. If that may have shortened a time by more than this
 fraction, the time is shown as a lower bound."""
 
@@ -130,7 +130,7 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
     busiest_routers = loads.find_busiest(tables, "router")["name"]
     missed_patterns = missed_hosts.describe_by_cell(tables)
     waits = polling.tabulate_waits(tables)
-    percentiles = percentile_entries.summarize_percentiles(tables, LEVEL)
+    percentiles = percentile_entries.summarize_percentiles(tables, CONFIDENCE_LEVEL)
     for cell, runs in per_run.groupby("cell"):
         valid_runs = runs[~runs["voided"].astype(bool)]
         batches = per_batch[(per_batch["cell"] == cell) & ~per_batch["voided"].astype(bool)]
@@ -166,7 +166,7 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
             if bound.hosts and bound.metric in row:
                 row.setdefault("reach_shares", {})[bound.metric] = bound.hosts
         for name, values in samples.items():
-            row[name] = intervals.fit_interval(name, row, values, LEVEL)
+            row[name] = intervals.fit_interval(name, row, values, CONFIDENCE_LEVEL)
         _add_omitted_delays(row, tables, valid_runs["run"])
         row["bounds"] = []
         for entry in cell_evidence.list_entries(
@@ -264,9 +264,9 @@ def _add_load_fields(
     conditions: Conditions,
 ) -> None:
     """Adds the fields that say how the load was measured, and what the intervals leave out."""
-    healthy = tables.healthy()
+    healthy = tables.valid_runs()
     valid_runs = healthy[healthy["cell"] == row["cell"]]
-    if "core_crossings_per_round" in row and core_counts.confirms_crossings(
+    if "core_crossings_per_round" in row and core_counts.confirms_inter_subnet_sends(
         tables, valid_runs, batches
     ):
         row["crossings_are_core_load"] = True
@@ -297,7 +297,7 @@ def _add_omitted_delays(row: dict[str, Any], tables: RunTables, runs: pd.Series[
         omitted = float(omitted_delay.find_omitted_delays(tables, name, runs).mean())
         if omitted and row[name]["mean"] is not None:
             row.setdefault("omitted_delay", {})[name] = omitted
-            if omitted > MAX_OMITTED * row[name]["mean"]:
+            if omitted > MAX_OMITTED_DELAY_RATIO * row[name]["mean"]:
                 row[name] |= {"is_lower_bound": True, "low": None, "high": None}
 
 
@@ -336,7 +336,7 @@ def _add_bound_verdicts(rows: Sequence[Row], tables: RunTables) -> None:
                 "verdict": verdict.verdict,
                 "measured": float(verdict.measured) if has_figure else None,
                 # The fraction of runs that must meet the bound, unless the bound is on the mean.
-                "share": None if Bound(**detail["claim"]).of_mean else verdict.predicted,
+                "share": None if Bound(**detail["claim"]).applies_to_mean else verdict.predicted,
                 "runs": detail["runs"] if has_figure else 0,
             }
             by_cell[detail["cell"]].append(entry)
@@ -359,7 +359,7 @@ def _widen_load_interval(tables: RunTables, row: Mapping[str, Any]) -> dict[str,
         return {}
     count = load.get("draws", load["n"])
     mean = estimates.Estimate(load["mean"], load["sd"] / math.sqrt(count), count - 1)
-    low, high = between_groups.add_idle_error(mean, name, tables, cell).interval(LEVEL)
+    low, high = between_groups.add_idle_error(mean, name, tables, cell).interval(CONFIDENCE_LEVEL)
     return {name: load | {"low": max(0.0, float(low)), "high": float(high)}}
 
 
@@ -384,7 +384,7 @@ def _summarize_endings(
         streams.count_planned_multicasts(valid_runs).max() if conditions.run.kind == "stream" else 1
     )
     # A fault that "lifts" ends other faults, as `heal` does.
-    harmful_faults = [fault for fault in conditions.faults if not fault.record.lifts]
+    harmful_faults = [fault for fault in conditions.faults if not fault.record.ends_other_faults]
     are_faults_temporary = harmful_faults and all(
         fault.for_s or fault.for_rounds for fault in harmful_faults
     )
@@ -490,7 +490,7 @@ def _describe_routers(
     core_fields: dict[str, Any] = {"core_routers": len(graph.cores)} if graph.cores else {}
     if graph.core_is_chosen:
         # These protocols avoid the core by design.
-        spares_core = cell["protocol"] in core_counts.SPARE_CORE
+        spares_core = cell["protocol"] in core_counts.CORE_AVOIDING_PROTOCOLS
         if busier := find_busier_than_core(tables, cell["index"], graph, spares_core=spares_core):
             core_fields["busier_than_core"] = busier
     return {"busiest_is_switch": graph.router(busiest_router).switch, **core_fields}
@@ -521,7 +521,7 @@ def summarize_values(values: Iterable[float]) -> dict[str, float | None]:
         return {"mean": None, "sd": None, "low": None, "high": None}
     if len(sample) < 2:
         return {"mean": float(sample[0]), "sd": None, "low": None, "high": None}
-    low, high = estimates.mean(sample).interval(LEVEL)
+    low, high = estimates.mean(sample).interval(CONFIDENCE_LEVEL)
     sd = float(sample.std(ddof=1))
     return {"mean": float(sample.mean()), "sd": sd, "low": float(low), "high": float(high)}
 
@@ -536,7 +536,7 @@ def _to_json_value(value: Any) -> Any:
     return value
 
 
-def names(rows: Sequence[Row]) -> list[str]:
+def make_row_labels(rows: Sequence[Row]) -> list[str]:
     """Returns a label for each row: its protocol, and the settings in which it differs from the
     other rows, as in `push (fan_out = 2)`.
 
@@ -544,7 +544,9 @@ def names(rows: Sequence[Row]) -> list[str]:
     show them in columns of their own.
     """
     settings = row_settings.find_varied(rows)
-    return row_settings.name_rows(settings, but=row_settings.list_paired_with_size(settings))
+    return row_settings.name_rows(
+        settings, omitted_settings=row_settings.list_paired_with_size(settings)
+    )
 
 
 def label_sweep_rows(rows: Sequence[Row]) -> list[str]:
@@ -558,5 +560,5 @@ def label_sweep_rows(rows: Sequence[Row]) -> list[str]:
         if not row_settings.varies_within(settings, name, trials)
     ]
     return row_settings.name_rows(
-        settings, but=[*swept_settings, *row_settings.list_paired_with_size(settings)]
+        settings, omitted_settings=[*swept_settings, *row_settings.list_paired_with_size(settings)]
     )

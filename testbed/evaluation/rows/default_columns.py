@@ -10,9 +10,9 @@ from testbed.analysis.metrics.registry import shown_in
 from testbed.evaluation.rows import (
     cell_row,
     cell_summary,
-    equal_terms,
     figures,
     load_metric,
+    measurement_checks,
 )
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.cell_summary import is_shown_in_ms
@@ -51,21 +51,22 @@ def choose_default_columns(rows: Sequence[Row]) -> list[Figure]:
     if figures.is_saturated(rows):  # the traffic only says how long the runs were
         shown = [name for name in shown if name != "traffic"]
         if any(row.get("topology") != "two_subnets" for row in rows):
-            shown += figures.BUSIEST.values()
+            shown += figures.BUSIEST_LOAD_METRICS.values()
     if any("outdated" in row for row in rows):  # it is more informative than this metric
         shown = [name for name in shown if name != "different_states"]
     if all("rounds_to_agreement" in row for row in rows):  # it replaces these two
         shown = [name for name in shown if name not in ("rounds_to_half", "rounds_to_all")]
-    if any(figures.figure("false_convictions").mean(row).value > 0 for row in rows):
+    if any(figures.make_figure("false_convictions").mean(row).value > 0 for row in rows):
         shown.append(figures.FALSE_RATE)
     if figures.FALSE_RATE in shown and "false_convictions" not in shown:
         shown.insert(shown.index(figures.FALSE_RATE), "false_convictions")
-    if any(figures.figure("pause_convictions").mean(row).value > 0 for row in rows):
+    if any(figures.make_figure("pause_convictions").mean(row).value > 0 for row in rows):
         shown.append("pause_convictions")
-    # `CROSSINGS` is the core load as computed from the senders' traces.
-    if (load := load_metric.choose_core_load(rows)) and load.metric == load_metric.CROSSINGS:
-        shown = [load.metric if name == figures.LOAD else name for name in shown]
-    return figures.columns(rows, shown)
+    if (
+        load := load_metric.choose_core_load(rows)
+    ) and load.metric == load_metric.INTER_SUBNET_SEND_RATE:
+        shown = [load.metric if name == figures.CORE_LOAD_METRIC else name for name in shown]
+    return figures.choose_table_columns(rows, shown)
 
 
 MIN_RUNS = 2
@@ -83,8 +84,12 @@ def choose_load_metrics(rows: Sequence[Row]) -> list[str]:
     if "round" in units:
         # In older run directories, only the senders' traces tell runs apart.
         core = [
-            figures.LOAD,
-            *([load_metric.CROSSINGS] if load_metric.has_crossings(rows) else []),
+            figures.CORE_LOAD_METRIC,
+            *(
+                [load_metric.INTER_SUBNET_SEND_RATE]
+                if load_metric.has_inter_subnet_send_rate(rows)
+                else []
+            ),
             *core,
         ]
 
@@ -96,13 +101,15 @@ def choose_load_metrics(rows: Sequence[Row]) -> list[str]:
             for name in names
         }
         ranks = {
-            name: (len(ns), min(ns) >= MIN_RUNS, equal_terms.is_fair_load(name, rows))
+            name: (len(ns), min(ns) >= MIN_RUNS, measurement_checks.is_comparable_load(name, rows))
             for name, ns in counts.items()
             if ns
         }
         return [max(ranks, key=ranks.__getitem__)] if ranks else []
 
-    router, link = ([f"busiest_{kind}_packets_per_{u}" for u in units] for kind in figures.BUSIEST)
+    router, link = (
+        [f"busiest_{kind}_packets_per_{u}" for u in units] for kind in figures.BUSIEST_LOAD_METRICS
+    )
     between = [f"between_groups_packets_per_{unit}" for unit in units]
     places = core, between, router if load_metric.needs_busiest_router(rows) else [], link
     return [name for names in places for name in choose_best_metric(names)]

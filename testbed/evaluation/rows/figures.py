@@ -2,12 +2,12 @@
 what it cost.
 
 A row summarizes one cell. The headline (a result's summary sentence), the table and `compare` all
-take their figures from the function `of`. A `Figure` has the unit of its metric, and a `Topic` says
-which hosts or messages it counts, so these outputs always agree.
+take their figures from the function `choose_summary_figures`. A `Figure` has the unit of its
+metric, and a `ResultKind` says which hosts or messages it counts, so these outputs always agree.
 
 A cost is a total if it was counted until the protocol stopped sending, and is partial otherwise. A
-row's field `cost_until` says when a partial count ended. The module `equal_terms` checks whether
-rows were measured in comparable ways.
+row's field `cost_until` says when a partial count ended. The module `measurement_checks` checks
+whether rows were measured in comparable ways.
 """
 
 import math
@@ -21,9 +21,13 @@ from testbed.analysis.metrics.registry import display
 from testbed.analysis.queries.load.cost_period import LAST_DELIVERY, format_count_end
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
-from testbed.evaluation.rows import cell_row, equal_terms
+from testbed.evaluation.rows import cell_row, measurement_checks
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.cell_summary import LEVEL, has_large_messages, is_shown_in_ms
+from testbed.evaluation.rows.cell_summary import (
+    CONFIDENCE_LEVEL,
+    has_large_messages,
+    is_shown_in_ms,
+)
 
 
 @dataclass(frozen=True)
@@ -69,7 +73,7 @@ class Mean:
         return bool(self.binomial_trials) or short < 0.999 * self._half_width or long > 1.5 * short
 
     @property
-    def is_rough(self) -> bool:
+    def has_too_few_runs(self) -> bool:
         """Whether there are too few runs for a useful interval, because Student's t interval
         extends below 0."""
         return self.value < self._half_width and not self.binomial_trials
@@ -77,7 +81,7 @@ class Mean:
     @property
     def estimate(self) -> Estimate:
         df = max(self.samples - 1, 1)
-        t_quantile = Estimate(0.0, 1.0, df).interval(LEVEL).high
+        t_quantile = Estimate(0.0, 1.0, df).interval(CONFIDENCE_LEVEL).high
         return Estimate(self.value, self._half_width / t_quantile, df)
 
     @property
@@ -105,11 +109,11 @@ class Mean:
         half_width = self.student_half_width and factor * self.student_half_width
         return Mean(*scaled, self.runs, half_width, self.binomial_trials, self.draws)
 
-    def less(self, other: Mean) -> Mean:
+    def minus(self, other: Mean) -> Mean:
         """Returns this mean minus an independent one, with Welch's interval."""
         gap = estimates.combine([1.0, -1.0], [self.estimate, other.estimate])
         fewer = min(self, other, key=lambda mean: mean.samples)
-        return Mean(gap.value, *gap.interval(LEVEL), fewer.runs, draws=fewer.draws)
+        return Mean(gap.value, *gap.interval(CONFIDENCE_LEVEL), fewer.runs, draws=fewer.draws)
 
 
 @dataclass(frozen=True)
@@ -146,15 +150,17 @@ class Figure:
         otherwise ""."""
         if count_end := self._find_defined_count_end(rows):
             return format_count_end(count_end)
-        return equal_terms.qualify_costs(self.metric, rows)
+        return measurement_checks.describe_cost_period(self.metric, rows)
 
     def find_count_end(self, row: Row) -> str:
         """Returns the value of `cost_until` for this figure in a row; "" for a total."""
-        return self._find_defined_count_end([row]) or equal_terms.find_count_end(self.metric, row)
+        return self._find_defined_count_end([row]) or measurement_checks.find_count_end(
+            self.metric, row
+        )
 
     def _find_defined_count_end(self, rows: Sequence[Row]) -> str:
         """Returns `cost_until` for a metric whose definition ends the count; otherwise ""."""
-        if self.metric == _TRAFFIC_TO_LAST and any(hosts("missed", row) > 0 for row in rows):
+        if self.metric == _TRAFFIC_TO_LAST and any(count_hosts("missed", row) > 0 for row in rows):
             return "until the last delivery"
         if self.metric in (_TRAFFIC_TO_LAST, "core_crossings_per_round"):
             return LAST_DELIVERY
@@ -183,7 +189,7 @@ def name_metric(name: str) -> str:
     return _METRIC_NAMES.get(name, name.replace("_", " "))
 
 
-def figure(metric: str) -> Figure:
+def make_figure(metric: str) -> Figure:
     """Returns the heading, unit and scale with which a metric is shown. The metric may be
     user-defined."""
     shown = display(metric)
@@ -191,19 +197,20 @@ def figure(metric: str) -> Figure:
 
 
 _REACHED, _MISSED, _DEAD, _ = HOSTS = tuple(
-    figure(f"hosts_{state}") for state in ("reached", "missed", "dead", "cut_off")
+    make_figure(f"hosts_{state}") for state in ("reached", "missed", "dead", "cut_off")
 )
 """The numbers of hosts in each final state, which add up to the size of the network."""
-BUSIEST = {kind: f"busiest_{kind}_packets_per_round" for kind in ("router", "link")}
-LOAD = "core_packets_per_round"
+BUSIEST_LOAD_METRICS = {kind: f"busiest_{kind}_packets_per_round" for kind in ("router", "link")}
+CORE_LOAD_METRIC = "core_packets_per_round"
 
 
 @dataclass(frozen=True)
-class Topic:
+class ResultKind:
     """The metrics and phrases that describe one kind of run, such as a stream."""
 
     metric: str
-    """The metric of success. The function `of` picks the first topic whose metric all rows have."""
+    """The metric of success. The function `choose_summary_figures` picks the first topic whose
+    metric all rows have."""
     best: float | None
     """The value of `metric` if nothing went wrong: 0 or 1. None for a load."""
     whole: str
@@ -214,26 +221,28 @@ class Topic:
     """The metrics of time, in order of preference. The first that all rows have is used."""
     costs: tuple[str, ...] = ()
     """The metrics of cost, which are chosen in the same way."""
-    took: str = "in"
+    time_prefix: str = "in"
     """The words before the time of a single run."""
     _place: str = ""
     """Where a load was counted: "between groups"."""
 
 
 _CORRECT_DATA = "left the right data on {}"
-MEMBERS = Topic(
+FAILURE_DETECTION = ResultKind(
     "noticed",
     1,
     "reported each failure to every host that was up",
     "had made {} of the possible failure reports when the runs ended",
     ("seconds_to_last_notice",),
     ("false_convictions",),
-    took="in a mean of",
+    time_prefix="in a mean of",
 )
 """Failure detection. `noticed` is the fraction of the expected failure reports that were made."""
-FLIPS = Topic("misled", 0, "gave wrong data to no host", "gave wrong data to {} of the hosts")
+BIT_FLIPS = ResultKind(
+    "misled", 0, "gave wrong data to no host", "gave wrong data to {} of the hosts"
+)
 """Bit flips. `misled` is the fraction of hosts that adopted the corrupted data."""
-REPLICAS = Topic(
+REPLICATED_DATA = ResultKind(
     "outdated",
     0,
     _CORRECT_DATA,
@@ -242,17 +251,17 @@ REPLICAS = Topic(
     ("core_packets_per_multicast", "traffic"),
 )
 """Replicated data. `outdated` is the fraction of replicas that lack the last update."""
-STREAM = Topic(
+STREAM = ResultKind(
     "delivery_ratio",
     1,
     "delivered each multicast to {}",
     "delivered {} of the multicasts to the average receiver",
     ("t_last", "seconds_to_last"),
     ("msgs_per_op", "core_packets_per_multicast", "sent_bytes"),
-    took="in a mean of",
+    time_prefix="in a mean of",
 )
 """A series of multicasts."""
-SINGLE = Topic(
+SINGLE_MULTICAST = ResultKind(
     "residue",
     0,
     "reached {}",
@@ -264,10 +273,10 @@ SINGLE = Topic(
 
 
 @dataclass(frozen=True)
-class Figures:
+class SummaryFigures:
     """The figures that summarize some cells. A field is None unless all cells have its metric."""
 
-    topic: Topic | None
+    topic: ResultKind | None
     time: Figure | None
     cost: Figure | None
 
@@ -275,10 +284,10 @@ class Figures:
         """Returns the row's fraction of success, 0..1, such as the fraction of hosts reached. If
         the topic is a load, it returns the load."""
         assert self.topic is not None
-        value = figure(self.topic.metric).mean(row).value
+        value = make_figure(self.topic.metric).mean(row).value
         return 1 - value if self.topic.best == 0 else value
 
-    def is_whole(self, row: Row) -> bool:
+    def is_complete_success(self, row: Row) -> bool:
         """Returns whether nothing went wrong in any run. Always false for a load, or without a
         topic."""
         return self.topic is not None and self.topic.best is not None and self.share(row) == 1
@@ -288,8 +297,12 @@ class Figures:
         total and a partial cost never beat each other."""
         if self.topic is None:
             return list(rows)
-        if (cost := self.cost) and equal_terms.mixes_costs(cost.metric, rows):
-            totals = [row for row in rows if not equal_terms.describe_count_end(cost.metric, row)]
+        if (cost := self.cost) and measurement_checks.mixes_total_and_partial_costs(
+            cost.metric, rows
+        ):
+            totals = [
+                row for row in rows if not measurement_checks.describe_count_end(cost.metric, row)
+            ]
             best = self.best(totals) + self.best([row for row in rows if row not in totals])
             return [row for row in rows if row in best]
         sign = 1 if self.topic.best is None else -1
@@ -302,29 +315,29 @@ class Figures:
         ]
 
 
-def of(rows: Sequence[Row]) -> Figures:
+def choose_summary_figures(rows: Sequence[Row]) -> SummaryFigures:
     """Returns the metrics that summarize the rows: their success, time and cost. Rows without a
     result are ignored."""
     rows = [row for row in rows if has_result(row)]
     if is_saturated(rows):
-        return Figures(_choose_load_topic(rows), None, None)
-    topics = (MEMBERS, FLIPS, REPLICAS, STREAM, SINGLE)
+        return SummaryFigures(_choose_load_topic(rows), None, None)
+    topics = (FAILURE_DETECTION, BIT_FLIPS, REPLICATED_DATA, STREAM, SINGLE_MULTICAST)
     topic = next(
         (each for each in topics if rows and _find_common_figure([each.metric], rows)), None
     )
     if topic is None:
-        return Figures(None, None, None)
-    return Figures(topic, _choose_time(topic, rows), _choose_cost(topic, rows))
+        return SummaryFigures(None, None, None)
+    return SummaryFigures(topic, _choose_time(topic, rows), _choose_cost(topic, rows))
 
 
 def _find_common_figure(metrics: Sequence[str], rows: Sequence[Row]) -> Figure | None:
     """Returns the figure of the first metric that all rows have."""
-    return next((figure(name) for name in metrics if all(name in row for row in rows)), None)
+    return next((make_figure(name) for name in metrics if all(name in row for row in rows)), None)
 
 
-def _choose_time(topic: Topic, rows: Sequence[Row]) -> Figure | None:
+def _choose_time(topic: ResultKind, rows: Sequence[Row]) -> Figure | None:
     # Times in seconds mislead if the round lengths differ although the user did not ask for it.
-    seconds_mislead = equal_terms.rounds_distort("seconds_to_all", rows)
+    seconds_mislead = measurement_checks.is_distorted_by_round_lengths("seconds_to_all", rows)
     prefers_seconds = has_programs(rows) and not seconds_mislead
     times = [name for name in topic.times if prefers_seconds and name.startswith("seconds")]
     time = _find_common_figure([*times, *topic.times], rows)
@@ -347,12 +360,12 @@ def _choose_time(topic: Topic, rows: Sequence[Row]) -> Figure | None:
     return time
 
 
-def _choose_cost(topic: Topic, rows: Sequence[Row]) -> Figure | None:
+def _choose_cost(topic: ResultKind, rows: Sequence[Row]) -> Figure | None:
     cost = _find_common_figure(topic.costs, rows)
     counts_messages = cost and cost.metric in ("traffic", "core_packets_per_multicast")
     # A count of messages would hide their size. Rows with times in ms also show bytes.
     large = counts_messages and any(map(has_large_messages, rows))
-    if large or (topic is SINGLE and all(map(is_shown_in_ms, rows))):
+    if large or (topic is SINGLE_MULTICAST and all(map(is_shown_in_ms, rows))):
         cost = _find_common_figure(["sent_bytes"], rows) or cost
     if cost and cost.metric == "sent_bytes":
         cost = choose_bytes_figure(rows)
@@ -365,42 +378,52 @@ def _choose_cost(topic: Topic, rows: Sequence[Row]) -> Figure | None:
 
 
 def choose_bytes_figure(rows: Sequence[Row]) -> Figure:
-    cost, is_stream = figure("sent_bytes"), any(map(cell_row.is_stream, rows))
+    cost, is_stream = make_figure("sent_bytes"), any(map(cell_row.is_stream, rows))
     return replace(cost, unit="kB per host per multicast") if is_stream else cost
 
 
-def _choose_load_topic(rows: Sequence[Row]) -> Topic | None:
+def _choose_load_topic(rows: Sequence[Row]) -> ResultKind | None:
     """Returns a topic for the first load that all rows have: of the core, between groups, or of the
     busiest link or router."""
     single = all(row.get("core_routers", 1) == 1 for row in rows)
     places = {
-        LOAD: "through the core router" if single else "through the core routers together",
+        CORE_LOAD_METRIC: "through the core router"
+        if single
+        else "through the core routers together",
         "between_groups_packets_per_round": "between groups",
-        BUSIEST["link"]: "over the busiest link",
-        BUSIEST["router"]: f"through the busiest {device(rows)}",
+        BUSIEST_LOAD_METRICS["link"]: "over the busiest link",
+        BUSIEST_LOAD_METRICS["router"]: f"through the busiest {name_busiest_device(rows)}",
     }
     for metric, place in places.items():
         if all(metric in row for row in rows):
-            return Topic(metric, None, "", f"sent {{}} packet{{s}} per round {place}", _place=place)
+            return ResultKind(
+                metric, None, "", f"sent {{}} packet{{s}} per round {place}", _place=place
+            )
     return None
 
 
-def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
+def choose_table_columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
     """Returns the columns of a table: counts of hosts if not all were reached, the metrics in
     `shown`, and the metrics of the headline. A column that no row has is left out."""
-    headline = of(rows)
-    by_metric = {name: figure(name) for name in shown}
-    if LOAD in by_metric and any("added_core_packets" in row and LOAD not in row for row in rows):
-        del by_metric[LOAD]  # runs that are shorter than a round have no rate per round
-        by_metric["added_core_packets"] = figure("added_core_packets")
-    for each in (headline.topic and figure(headline.topic.metric), headline.time, headline.cost):
+    headline = choose_summary_figures(rows)
+    by_metric = {name: make_figure(name) for name in shown}
+    if CORE_LOAD_METRIC in by_metric and any(
+        "added_core_packets" in row and CORE_LOAD_METRIC not in row for row in rows
+    ):
+        del by_metric[CORE_LOAD_METRIC]  # runs that are shorter than a round have no rate per round
+        by_metric["added_core_packets"] = make_figure("added_core_packets")
+    for each in (
+        headline.topic and make_figure(headline.topic.metric),
+        headline.time,
+        headline.cost,
+    ):
         if each:
             by_metric[each.metric] = each
-    if BUSIEST["router"] in by_metric:
-        name = BUSIEST["router"]
-        by_metric[name] = replace(by_metric[name], head=f"at busiest {device(rows)}")
+    if BUSIEST_LOAD_METRICS["router"] in by_metric:
+        name = BUSIEST_LOAD_METRICS["router"]
+        by_metric[name] = replace(by_metric[name], head=f"at busiest {name_busiest_device(rows)}")
     lost = [each for each in HOSTS[1:] if any(each.mean(row).value > 0 for row in rows)]
-    lost = [replace(f, head=f"hosts {dead(rows)}") if f is _DEAD else f for f in lost]
+    lost = [replace(f, head=f"hosts {name_dead_hosts(rows)}") if f is _DEAD else f for f in lost]
     # For a stream, the delivery ratio is more informative than the hosts that got every message.
     single = not any(map(cell_row.is_stream, rows))
     counts = [_REACHED, *lost] if lost and (single or lost != [_MISSED]) else []
@@ -408,29 +431,36 @@ def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
     return [
         each
         for each in (*counts, *by_metric.values())
-        if any(each.metric in row or equal_terms.is_unmeasurable(each.metric, row) for row in rows)
+        if any(
+            each.metric in row or measurement_checks.is_unmeasurable(each.metric, row)
+            for row in rows
+        )
     ]
 
 
-def hosts(state: str, row: Row) -> float:
+def count_hosts(state: str, row: Row) -> float:
     """Returns the mean number of hosts in a state, such as "dead", "cut_off" or "missed"."""
     if f"hosts_{state}" in row:
-        return figure(f"hosts_{state}").mean(row).value
-    return float(row["nodes"] * figure("residue").mean(row).value) if state == "missed" else 0.0
+        return make_figure(f"hosts_{state}").mean(row).value
+    return (
+        float(row["nodes"] * make_figure("residue").mean(row).value) if state == "missed" else 0.0
+    )
 
 
-def removed(row: Row) -> float:
+def count_removed_hosts(row: Row) -> float:
     """Returns the mean number of hosts that were dead or cut off."""
-    return hosts("dead", row) + hosts("cut_off", row)
+    return count_hosts("dead", row) + count_hosts("cut_off", row)
 
 
 def has_receiver(row: Row) -> bool:
     """Returns whether a multicast had a possible receiver: faults left more than one host up and
     connected on average, or some host was missed."""
-    return bool(removed(row) < max(1, row["nodes"] - 1) or hosts("missed", row) > 0)
+    return bool(
+        count_removed_hosts(row) < max(1, row["nodes"] - 1) or count_hosts("missed", row) > 0
+    )
 
 
-def vary(states: Iterable[str], rows: Sequence[Row]) -> bool:
+def host_counts_vary(states: Iterable[str], rows: Sequence[Row]) -> bool:
     """Returns whether, in any row, the runs differ in their number of hosts in one of these states,
     such as "dead" or "cut_off"."""
     return any(
@@ -438,27 +468,29 @@ def vary(states: Iterable[str], rows: Sequence[Row]) -> bool:
     )
 
 
-def dead(rows: Sequence[Row], *, dropping: str = "dropping") -> str:
+def name_dead_hosts(rows: Sequence[Row], *, dropping: str = "dropping") -> str:
     """Returns the word for the hosts that count as dead, such as "dead", "paused" or "dead or
     dropping". `dropping` is the word for hosts that drop packets."""
     alive = {"paused": "paused", "dropping": dropping}
-    killed = any(hosts("dead", r) - sum(hosts(state, r) for state in alive) > 1e-9 for r in rows)
-    states = [word for state, word in alive.items() if any(hosts(state, row) for row in rows)]
+    killed = any(
+        count_hosts("dead", r) - sum(count_hosts(state, r) for state in alive) > 1e-9 for r in rows
+    )
+    states = [word for state, word in alive.items() if any(count_hosts(state, row) for row in rows)]
     return " or ".join(["dead", *states] if killed or not states else states)
 
 
-def stopped(row: Row, among: Sequence[Row] = ()) -> int:
+def count_stopped_runs(row: Row, among: Sequence[Row] = ()) -> int:
     """Counts the runs of a row that were stopped at their horizon (time limit). Returns 0 if the
     row and the other rows of its table (`among`) are about failure detection, where a dead host is
     expected to miss multicasts."""
     is_detection = all(
-        MEMBERS.metric in each and cell_row.is_stream(each) for each in (row, *among)
+        FAILURE_DETECTION.metric in each and cell_row.is_stream(each) for each in (row, *among)
     )
-    is_detection |= MEMBERS.metric in row and has_detection_only(among)
+    is_detection |= FAILURE_DETECTION.metric in row and has_detection_only(among)
     return 0 if is_detection else int(row.get("stopped_runs", 0))
 
 
-def horizon(row: Row, factor: float = 1.0) -> str:
+def format_horizon(row: Row, factor: float = 1.0) -> str:
     """Formats the length in rounds of a row's shortest stopped run, multiplied by `factor`. It
     rounds down to a tenth, so that the phrase "more than X rounds" remains true."""
     tenths = math.floor(10 * factor * (row["stopped_after_rounds"] or 0) + 1e-6)
@@ -496,12 +528,12 @@ def is_saturated(rows: Sequence[Row]) -> bool:
     )
 
 
-def device(rows: Sequence[Row]) -> str:
+def name_busiest_device(rows: Sequence[Row]) -> str:
     """Returns "switch" if the busiest router of every row is a switch, and otherwise "router"."""
     return "switch" if all(row.get("busiest_is_switch") for row in rows) else "router"
 
 
-def number(value: float, digits: int = 2) -> str:
+def format_number(value: float, digits: int = 2) -> str:
     """Formats a number with `digits` significant digits and no exponent. All digits before the
     point are kept."""
     if abs(value) >= 10 ** (digits - 1):
@@ -509,15 +541,15 @@ def number(value: float, digits: int = 2) -> str:
     return np.format_float_positional(value + 0.0, digits, fractional=False, trim="-")
 
 
-def numbers(values: Sequence[float]) -> list[str]:
+def format_distinct_numbers(values: Sequence[float]) -> list[str]:
     """Formats numbers with two significant digits, or with up to four if different values would
     look equal."""
-    different = len({number(value, 4) for value in values})
-    tried = ([number(value, digits) for value in values] for digits in (2, 3, 4))
+    different = len({format_number(value, 4) for value in values})
+    tried = ([format_number(value, digits) for value in values] for digits in (2, 3, 4))
     return next(texts for texts in tried if len(set(texts)) == different)
 
 
-def span(
+def format_span(
     values: Sequence[float], whole: float = 0, unit: str = "", *, in_order: bool = False
 ) -> str:
     """Formats values as a range, such as `2 to 5`. With `in_order`, two values keep their order, as
@@ -525,11 +557,15 @@ def span(
     differ from both 0 and the total."""
     is_pair = in_order and len(values) == 2
     ends = values if is_pair else [min(values), max(values)]
-    texts = [part_of(end, whole) for end in ends] if whole else numbers(ends)
+    texts = (
+        [format_part_of_whole(end, whole) for end in ends]
+        if whole
+        else format_distinct_numbers(ends)
+    )
     return (" and " if is_pair else " to ").join(text + unit for text in dict.fromkeys(texts))
 
 
-def part_of(value: float, whole: float) -> str:
+def format_part_of_whole(value: float, whole: float) -> str:
     """Formats a part of a whole with one decimal, or with more if it would look like 0 or like the
     whole."""
     places = 1

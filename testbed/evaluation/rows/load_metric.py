@@ -13,27 +13,30 @@ from dataclasses import dataclass, replace
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries.load import added_load, between_groups
 from testbed.analysis.queries.load.cost_period import SPREADING, UNTIL_LAST
-from testbed.evaluation.rows import cell_row, equal_terms, figures
+from testbed.evaluation.rows import cell_row, figures, measurement_checks
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.cell_summary import is_shown_in_ms
 from testbed.evaluation.rows.figures import Figure
 
-CROSSINGS = "core_crossings_per_round"
+INTER_SUBNET_SEND_RATE = "core_crossings_per_round"
 """The packets per round that hosts sent to other subnets, from the senders' traces. The count ends
 at the last delivery, even if the protocol stops later."""
 
-GROUPS_PER_ROUND = "between_groups_packets_per_round"
-GROUPS_PER_MULTICAST = between_groups.PER_MULTICAST
+INTER_GROUP_LOAD_PER_ROUND = "between_groups_packets_per_round"
+INTER_GROUP_LOAD_PER_MULTICAST = between_groups.PER_MULTICAST
 
 _PER_ROUND, _PER_MULTICAST = "packet{s} per round", "packet{s} per multicast"
 _CORE_UNITS = {
-    figures.LOAD: _PER_ROUND,
+    figures.CORE_LOAD_METRIC: _PER_ROUND,
     "core_packets_per_multicast": _PER_MULTICAST,
     added_load.METRIC: _PER_MULTICAST,
 }
-_GROUP_UNITS = {GROUPS_PER_ROUND: _PER_ROUND, GROUPS_PER_MULTICAST: _PER_MULTICAST}
+_GROUP_UNITS = {
+    INTER_GROUP_LOAD_PER_ROUND: _PER_ROUND,
+    INTER_GROUP_LOAD_PER_MULTICAST: _PER_MULTICAST,
+}
 _BUSIEST_UNITS = {
-    figures.BUSIEST["router"]: _PER_ROUND,
+    figures.BUSIEST_LOAD_METRICS["router"]: _PER_ROUND,
     "busiest_router_packets_per_multicast": _PER_MULTICAST,
 }
 """The metrics of a load with their units, in order of preference."""
@@ -86,7 +89,9 @@ def needs_busiest_router(rows: Sequence[Row]) -> bool:
 def is_core_idle(rows: Sequence[Row]) -> bool:
     """Returns whether no packet crossed the core while all hosts gossiped, as behind a failed
     link."""
-    is_idle = all(cell_row.get_entry(row, figures.LOAD).get("mean") == 0 for row in rows)
+    is_idle = all(
+        cell_row.get_entry(row, figures.CORE_LOAD_METRIC).get("mean") == 0 for row in rows
+    )
     return is_idle and figures.is_saturated(rows)
 
 
@@ -99,8 +104,12 @@ def choose_core_load(rows: Sequence[Row]) -> Load | None:
         )
     load = _choose_load_metric(_CORE_UNITS, rows, "core load", CORE)
     # If only some rows were measured until the protocol stopped, use a count with a common end.
-    if load and equal_terms.mixes_windows(load.metric, rows) and has_crossings(rows):
-        return replace(load, metric=CROSSINGS)
+    if (
+        load
+        and measurement_checks.mixes_averaging_periods(load.metric, rows)
+        and has_inter_subnet_send_rate(rows)
+    ):
+        return replace(load, metric=INTER_SUBNET_SEND_RATE)
     return load
 
 
@@ -122,7 +131,7 @@ def choose_busiest_load(rows: Sequence[Row]) -> Load | None:
     ):
         return None
     names = {row["busiest_router"] for row in rows if "busiest_router" in row}
-    place = Place(f"busiest {figures.device(rows)}")
+    place = Place(f"busiest {figures.name_busiest_device(rows)}")
     if len(names) == 1:
         place = Place(names.pop(), is_proper_name=True)
     return _choose_load_metric(_BUSIEST_UNITS, rows, f"load of {place.name}", place)
@@ -138,7 +147,9 @@ def _choose_load_metric(
     has_rounds = not (has_streams or figures.has_programs(rows) or all(map(is_shown_in_ms, rows)))
     has_rounds |= figures.is_saturated(rows) or figures.has_detection_only(rows)
     counts = {
-        metric: sum(metric in row or equal_terms.is_unmeasurable(metric, row) for row in rows)
+        metric: sum(
+            metric in row or measurement_checks.is_unmeasurable(metric, row) for row in rows
+        )
         for metric in units
         if has_rounds or not traits(metric).is_per_round
     }
@@ -146,7 +157,7 @@ def _choose_load_metric(
     return Load(metric, head, units[metric], place=place) if counts[metric] else None
 
 
-def mixes_rounds(metric: str, rows: Sequence[Row]) -> bool:
+def mixes_round_lengths(metric: str, rows: Sequence[Row]) -> bool:
     """Returns whether a metric is a rate per round, and the user set different round lengths for
     rows of one network size. Always false for saturated runs."""
     if not traits(metric).is_per_round or figures.is_saturated(rows):
@@ -155,7 +166,7 @@ def mixes_rounds(metric: str, rows: Sequence[Row]) -> bool:
     return len(rounds) > len(dict(rounds))
 
 
-def has_crossings(rows: Sequence[Row]) -> bool:
+def has_inter_subnet_send_rate(rows: Sequence[Row]) -> bool:
     """Returns whether all rows have the senders' count of packets between subnets, and the core's
     counts confirm it. A run that missed a host has none, and the mean of the other runs is not the
     cell's load."""
@@ -164,13 +175,16 @@ def has_crossings(rows: Sequence[Row]) -> bool:
 
 def _has_all_crossings(row: Row) -> bool:
     runs = figures.count_valid_runs(row) - row.get("runs_without_multicast", 0)
-    return CROSSINGS in row and cell_row.get_entry(row, CROSSINGS).get("n", runs) >= runs
+    return (
+        INTER_SUBNET_SEND_RATE in row
+        and cell_row.get_entry(row, INTER_SUBNET_SEND_RATE).get("n", runs) >= runs
+    )
 
 
-def describe_crossings(rows: Sequence[Row]) -> str:
+def describe_inter_subnet_send_rate(rows: Sequence[Row]) -> str:
     """Returns a note that says whether the senders' count of packets between subnets is the core's
     load."""
-    if has_crossings(rows):
+    if has_inter_subnet_send_rate(rows):
         return f"the core load {SPREADING}"
     if not all(map(_has_all_crossings, rows)):
         return (

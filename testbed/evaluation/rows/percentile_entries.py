@@ -13,7 +13,7 @@ from testbed.evaluation.rows.cell_row import Entry, Row, get_entry
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
 
-MEANING = "percentiles cover all deliveries of all runs together"
+PERCENTILE_NOTE = "percentiles cover all deliveries of all runs together"
 """The note that explains the percentiles to users."""
 
 

@@ -29,7 +29,7 @@ from testbed.evaluation.rows import variant_names
 from testbed.records.tables import RunTables
 
 LEVEL = 0.95
-SERIES = [*variant_names.VARIANT, "evidence", "loss_ratio"]
+SERIES = [*variant_names.VARIANT_COLUMNS, "evidence", "loss_ratio"]
 """Rows with the same values in these columns form one line of a plot, and have one exponent."""
 POINT = [*SERIES, "nodes"]
 """The columns that identify one point of such a line."""
@@ -75,7 +75,7 @@ def select_comparable_streams(tables: Sequence[RunTables]) -> list[pd.DataFrame]
         }
         t_last_s = runs["seconds_to_last"]
         frames.append(runs.assign(t_last_s=t_last_s, **control)[~runs["voided"].astype(bool)])
-    return variant_names.add_variant_column(tables, frames, beside=PLOT_AXES)
+    return variant_names.add_variant_column(tables, frames, omitted_settings=PLOT_AXES)
 
 
 def _count_control_datagrams(tables: RunTables) -> dict[str, pd.Series[float]]:
@@ -185,7 +185,7 @@ def find_voided_cells(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns the first run of each cell that is not compared only because all of its runs are
     voided."""
     named = variant_names.add_variant_column(
-        tables, [_select_faultless_streams(one.runs) for one in tables], beside=PLOT_AXES
+        tables, [_select_faultless_streams(one.runs) for one in tables], omitted_settings=PLOT_AXES
     )
     runs = pd.concat(named, keys=range(len(tables)), names=["place"])
     voided = (

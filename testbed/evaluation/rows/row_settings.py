@@ -20,7 +20,7 @@ from testbed.evaluation.rows import cell_row, fault_names, long_values, optional
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.settings import RunSettings
 from testbed.spelling import join_words
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from topologies.parameters.setting_names import parse_level_number
 
 Settings = Mapping[str, Any]
@@ -38,9 +38,9 @@ COMMON_OPTIONS = ("fan_out", "replacement", "retention")
 _GRAPHS = ("network", "overlay")
 """The values of these settings are hashes of graphs, which change with the size, the loss and the
 topology's parameters."""
-OF_RUN = {each.name for each in fields(RunSettings)}
+RUN_SETTING_NAMES = {each.name for each in fields(RunSettings)}
 """The names of the settings in an experiment's table `[run]`."""
-SELF_EXPLAINING = ("topology", "timing", "faults")
+SHOWN_WITHOUT_NAME = ("topology", "timing", "faults")
 """The settings whose values are shown without the setting's name."""
 _NUMERIC_FIELD = re.compile(r"(\w+)=(\d+(?:\.\d+)?)(?=[ ,;]|$)")
 
@@ -123,7 +123,11 @@ def _find_implied_settings(
 ) -> dict[str, str]:
     """Returns the settings that only follow from the protocol or the topology, each mapped to
     "protocol" or "topology"."""
-    options = {*OF_RUN, *COMMON_OPTIONS, *(n for row in rows for n in row.get("options") or ())}
+    options = {
+        *RUN_SETTING_NAMES,
+        *COMMON_OPTIONS,
+        *(n for row in rows for n in row.get("options") or ()),
+    }
     parameters = {"grouping", *(name for row in rows for name in row.get("parameters", ()))}
     asked = {*IN_COLUMNS, *(key.rpartition(".")[2] for key in swept)}
     return {
@@ -205,11 +209,11 @@ def list_paired_with_size(settings: Sequence[Settings]) -> list[str]:
     ]
 
 
-def name_rows(settings: Sequence[Settings], but: Collection[str] = ()) -> list[str]:
+def name_rows(settings: Sequence[Settings], omitted_settings: Collection[str] = ()) -> list[str]:
     """Returns the protocol of each row, with the settings in which it differs from the others:
     `push (fan_out = 2, sync)`. Size and loss are left out, and so are the settings listed in
-    `but`."""
-    shown = {*list_differing(settings)} - {*IN_COLUMNS, *but}
+    `omitted_settings`."""
+    shown = {*list_differing(settings)} - {*IN_COLUMNS, *omitted_settings}
     return [
         format_label(
             own["protocol"], format_settings({name: own[name] for name in own if name in shown})
@@ -218,13 +222,13 @@ def name_rows(settings: Sequence[Settings], but: Collection[str] = ()) -> list[s
     ]
 
 
-def name_arms(arms: Sequence[Arm]) -> list[str]:
-    """Returns the name of each `Arm` (the runs of one protocol across all sizes): its protocol, and
-    how it differs from the others."""
+def name_arms(arms: Sequence[ComparableRuns]) -> list[str]:
+    """Returns the name of each `ComparableRuns` (the runs of one protocol across all sizes): its
+    protocol, and how it differs from the others."""
     return [*map(format_label, (arm.protocol for arm in arms), name_variants(arms))]
 
 
-def name_variants(arms: Sequence[Arm]) -> list[str]:
+def name_variants(arms: Sequence[ComparableRuns]) -> list[str]:
     """Returns a text for each arm (the runs of one protocol across all sizes). It lists the
     settings that were varied, and the loss if the arms differ in it. Arms are compared at the sizes
     that all of them have."""
@@ -287,7 +291,7 @@ def format_setting(name: str, value: Any, *, bare: bool = False) -> str:
         return "no faults"
     abbreviation = long_values.find_stand_in(value)
     text = abbreviation or format_value(value)
-    if bare or name in SELF_EXPLAINING:
+    if bare or name in SHOWN_WITHOUT_NAME:
         return text
     has_fields = "=" in str(value)
     return f"{name} {text}" if abbreviation or has_fields else f"{name} = {text}"
@@ -368,7 +372,7 @@ def _has_lossy_links(row: Row) -> bool:
 def is_choice(name: str, value: Any) -> bool:
     """Returns whether a value is a word that can stand without its setting's name."""
     is_word = isinstance(value, str) and value.isidentifier() and " " not in name
-    return is_word and name not in OF_RUN and name not in UNIMPAIRED
+    return is_word and name not in RUN_SETTING_NAMES and name not in UNIMPAIRED
 
 
 def _collect_settings(row: Row) -> dict[str, Any]:

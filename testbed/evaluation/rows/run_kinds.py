@@ -30,7 +30,7 @@ def classify_row(row: Row) -> str:
 def describe_load_period(metric: str, rows: Sequence[Row]) -> str:
     """Returns the period over which a load was averaged, such as "while all hosts gossip". Returns
     "" for other metrics, for streams, and if no host sent anything."""
-    if not cost_period.NETWORK_LOAD.fullmatch(metric):
+    if not cost_period.NETWORK_LOAD_METRICS.fullmatch(metric):
         return ""
     senders = [r for r in rows if metric in r and cell_row.get_entry(r, "traffic").get("mean") != 0]
     periods = sorted({_name_load_period(metric, row) for row in senders}, reverse=True)
@@ -43,8 +43,7 @@ def _name_load_period(metric: str, row: Row) -> str:
     # `cost_until` says when the packet count ended, and is empty if the costs are totals.
     if cell_row.is_stream(row) or cell_row.is_detector(row) or "cost_until" not in row:
         return ""
-    # `CROSSINGS` counts the packets that hosts sent to other subnets, until the last delivery.
-    if metric == load_metric.CROSSINGS:
+    if metric == load_metric.INTER_SUBNET_SEND_RATE:
         return SPREADING
     if figures.is_saturated([row]):
         return SATURATED

@@ -14,12 +14,16 @@ from typing import Any
 import pandas as pd
 
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.conditions import WINDOW, Conditions, find_differences
+from testbed.analysis.queries.conditions import (
+    OBSERVATION_TIME_SETTINGS,
+    Conditions,
+    find_differences,
+)
 from testbed.evaluation.rows import fault_names, long_values, optional_parameters, row_settings
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 
-VARIANT = ["protocol", "variant"]
+VARIANT_COLUMNS = ["protocol", "variant"]
 """The columns that identify a variant."""
 _NEVER_NAMED = ("evidence", "protocol", "faults")
 """Settings that no variant name includes. A plot shows `evidence` ("emulated" or "simulated") and
@@ -57,20 +61,20 @@ def add_variant_column(
     tables: Sequence[RunTables],
     frames: Sequence[pd.DataFrame],
     *,
-    among: str = "protocol",
-    beside: Collection[str] = (),
+    group_column: str = "protocol",
+    omitted_settings: Collection[str] = (),
 ) -> list[pd.DataFrame]:
     """Returns each directory's frame of runs with a column `variant`, which says how a run's
     settings differ from the others.
 
     A row is compared with all rows of all directories that have the same value in the column
-    `among`. `variant` is empty if there is only one. `beside` lists the settings that the plot
-    shows in another way, such as sizes, and that the names therefore omit.
+    `group_column`. `variant` is empty if there is only one. `omitted_settings` lists the settings
+    that the plot shows in another way, such as sizes, and that the names therefore omit.
     """
     groups: dict[Any, list[_DirectoryCell]] = {}
     for directory, (one, frame) in enumerate(zip(tables, frames, strict=True)):
         conditions = cell_conditions.read_conditions(one)
-        for index, group in dict(zip(frame["cell"], frame[among], strict=True)).items():
+        for index, group in dict(zip(frame["cell"], frame[group_column], strict=True)).items():
             own = conditions[index]
             siblings = [
                 cell
@@ -81,7 +85,7 @@ def add_variant_column(
     names = {
         (cell.directory, cell.index): name
         for cells in groups.values()
-        for cell, name in zip(cells, _name_cells(cells, beside), strict=True)
+        for cell, name in zip(cells, _name_cells(cells, omitted_settings), strict=True)
     }
     return [
         frame.assign(variant=[names[directory, index] for index in frame["cell"]])
@@ -89,15 +93,15 @@ def add_variant_column(
     ]
 
 
-def _name_cells(cells: Sequence[_DirectoryCell], beside: Collection[str]) -> list[str]:
-    """Returns the variant name of each cell. The settings for the length of a run (`WINDOW`), and
-    whether a fault spares the source, mostly follow from other settings. So they are named only if
-    two names would otherwise be equal."""
-    differing = _find_differences(cells, beside)
+def _name_cells(cells: Sequence[_DirectoryCell], omitted_settings: Collection[str]) -> list[str]:
+    """Returns the variant name of each cell. The settings for the length of a run
+    (`OBSERVATION_TIME_SETTINGS`), and whether a fault spares the source, mostly follow from other
+    settings. So they are named only if two names would otherwise be equal."""
+    differing = _find_differences(cells, omitted_settings)
     major = {
         setting: values
         for setting, values in differing.items()
-        if setting not in WINDOW and not setting.endswith(" source")
+        if setting not in OBSERVATION_TIME_SETTINGS and not setting.endswith(" source")
     }
     short, full = (
         [_format_variant(settings, position) for position in range(len(cells))]
@@ -114,13 +118,13 @@ def _format_variant(differing: Mapping[str, Sequence[Any]], position: int) -> st
 
 
 def _find_differences(
-    cells: Sequence[_DirectoryCell], beside: Collection[str]
+    cells: Sequence[_DirectoryCell], omitted_settings: Collection[str]
 ) -> dict[str, list[Any]]:
     """Returns the settings that make variants, with the value of each cell."""
     conditions = [cell.conditions for cell in cells]
     parameters = _list_plain_parameters(conditions)
     differing = {}
-    for setting, values in find_differences(conditions, (*_NEVER_NAMED, *beside)).items():
+    for setting, values in find_differences(conditions, (*_NEVER_NAMED, *omitted_settings)).items():
         if setting in _MAY_FOLLOW_SIZE:
             by_size = [cell.values_by_size(setting) for cell in cells]
             if not all(

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from testbed.analysis.metrics.registry import restate
+from testbed.analysis.metrics.registry import replace_manifest_entries
 from testbed.evaluation.effects import chosen_metrics
 from testbed.evaluation.stored import stored_claims
 from testbed.records import analysis_cache, result_names, run_directory
@@ -49,6 +49,7 @@ def load(
     for (point, path), stored in zip(finished, loaded, strict=True):
         tables = chosen_metrics.with_chosen_metrics(stored, metrics)
         if any(shared.values()):
-            tables = restate(tables, **shared)  # replaces these entries of the manifest
+            # Replaces these entries of the manifest.
+            tables = replace_manifest_entries(tables, **shared)
         trials.append(Trial(point, path, tables))
     return trials

@@ -30,7 +30,7 @@ def reopen_unreliable(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
     stored = correct_run_counts(run_dir, manifest, stored)
     tables = [*_load_saturated_experiments(run_dir)]
     # A "doubted" load is a measurement that may be biased or incomplete.
-    if not any(map(load_samples.has_doubted_load, tables)):
+    if not any(map(load_samples.has_unreliable_load, tables)):
         return stored
     results = _evaluate_again({row.claim for row in stored}, tables, manifest)
     unreliable = [row for row in results if load_samples.REASONS & {*row.reasons}]

@@ -9,7 +9,7 @@ from typing import Any
 from testbed.experiment.expect.formulas import divide_by_setting, is_formula
 from testbed.experiment.expect.metric_traits import PERCENTILES
 
-SHARE = 0.95
+DEFAULT_RUN_FRACTION = 0.95
 OF_MEAN = (
     *("busiest_router_packets_per_round", "busiest_link_packets_per_round"),
     *("core_packets_per_round", "core_packets_per_multicast", "added_core_packets"),
@@ -18,9 +18,9 @@ OF_MEAN = (
     *("between_groups_mbit_per_second", "between_groups_bytes_per_second"),
 )
 """The routers' counts, whose bounds are for the mean of all runs unless they name a `share`."""
-WITH_HOSTS = ("seconds_to_reach", "rounds_to_reach")
+HOST_FRACTION_METRICS = ("seconds_to_reach", "rounds_to_reach")
 """Metrics whose bounds name a share of the hosts."""
-DEFAULT_HOSTS = 0.999
+DEFAULT_HOST_FRACTION = 0.999
 """Their share of the hosts in a result without such a bound."""
 QUOTED_VALUE = r"""= ?(?:'[^']*'|"[^"]*")"""
 """The pattern of a quoted value in `Bound.cells`, which may contain commas and parentheses."""
@@ -42,7 +42,7 @@ class Bound:
     """The lowest acceptable value: a number, or a formula such as "1 - 1/N"."""
     most: float | None = None
     """The highest acceptable value: a number, or a formula such as "2*log2(N)"."""
-    share: float = SHARE
+    share: float = DEFAULT_RUN_FRACTION
     """The fraction of runs that must meet the limits, 0..1; the default is 0.95. For a metric that
     is 0 or 1 in each run, a limit between 0 and 1 is itself the fraction of runs."""
     hosts: float | None = None
@@ -67,12 +67,12 @@ class Bound:
     """Whether a bound on a metric in `OF_MEAN` names a `share`, and so limits single runs."""
 
     @property
-    def of_mean(self) -> bool:
+    def applies_to_mean(self) -> bool:
         """Whether the bound applies to the mean of all runs, and so has no `share`."""
         is_of_all_runs = (self.metric in OF_MEAN and not self.per_run) or self.metric in PERCENTILES
         return self.mean or is_of_all_runs or bool(self.grows or self.baseline)
 
-    def keeps(self, value: float) -> bool:
+    def is_met_by(self, value: float) -> bool:
         """Returns whether a run's value is within the bounds; False for NaN. A value that differs
         from a limit only by rounding, as 7 * 0.1 does from 0.7, counts as equal to it."""
         low, high = (math.nan if each is None else each for each in (self.least, self.most))
@@ -127,7 +127,9 @@ def count_needed_runs(bound: Bound, looks: int = 1) -> int:
     0.95^59 = 0.049, and 90 if five `looks` share the error rate. It is 0 for a claim on a mean."""
     if bound.metric in PERCENTILES and (bound.most is not None or bound.baseline):
         return PERCENTILES[bound.metric].min_runs
-    return 0 if bound.of_mean else math.ceil(math.log(_ALPHA / looks) / math.log(bound.share))
+    return (
+        0 if bound.applies_to_mean else math.ceil(math.log(_ALPHA / looks) / math.log(bound.share))
+    )
 
 
 def can_limit_single_runs(metric: str) -> bool:
@@ -152,7 +154,7 @@ def _format_inequality(bound: Bound, word: str, limit: float) -> str:
         text += bound.formula or _format_number(limit)
     if bound.baseline:
         text = (text + _format_baseline(bound)).replace(" 1 * ", " ")
-    if bound.per_run or not (bound.share == SHARE or bound.of_mean):
+    if bound.per_run or not (bound.share == DEFAULT_RUN_FRACTION or bound.applies_to_mean):
         text += f" in {100 * bound.share:.10g}% of the runs"
     return text
 

@@ -27,7 +27,12 @@ from testbed.experiment.expect import (
     parser_hints,
     unit_conversion,
 )
-from testbed.experiment.expect.bound import QUOTED_VALUE, WITH_HOSTS, Bound, can_limit_single_runs
+from testbed.experiment.expect.bound import (
+    HOST_FRACTION_METRICS,
+    QUOTED_VALUE,
+    Bound,
+    can_limit_single_runs,
+)
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.experiment.expect.metric_words import split_words
 
@@ -114,7 +119,7 @@ def parse(text: str, earlier: Sequence[Bound] = ()) -> tuple[Bound, ...]:
         fields |= _read_statistic(claim, statistic, fields)
     if hosts is not None:
         fields["hosts"] = hosts
-    elif metric in WITH_HOSTS:
+    elif metric in HOST_FRACTION_METRICS:
         example = f"{statistic} {metric} 99% {claim.relation} {claim.value}".strip()
         claim.refuse(f'the percentage of hosts is missing; write "{example}"')
     if known and fields["hosts"] != known:
@@ -164,9 +169,9 @@ def _find_metric(match: re.Match[str], place: str) -> tuple[str, str]:
         metric = _AS_SHARES.get(metric, metric)
     if not metric and (quantile := re.fullmatch(r"\w+_to_p?(100|\d\d?)(\d*)", name)):
         percent = ".".join(filter(None, quantile.groups()))
-    if percent and metric not in WITH_HOSTS:
+    if percent and metric not in HOST_FRACTION_METRICS:
         cells = f"({match['cells']})" if match["cells"] else ""
-        subject = f"{WITH_HOSTS[name.startswith('rounds')]}{cells} {percent}%"
+        subject = f"{HOST_FRACTION_METRICS[name.startswith('rounds')]}{cells} {percent}%"
         example = f"{subject} {match['relation']} {match['value']}"
         problem = "this metric does not take a percentage of hosts" if metric else "no such metric"
         raise UsageError(

@@ -25,8 +25,8 @@ from agents.options import suggest_names
 from testbed.errors import UsageError
 from testbed.experiment.expect import formulas, growth_laws, metric_names
 from testbed.experiment.expect.bound import (
+    HOST_FRACTION_METRICS,
     OF_MEAN,
-    WITH_HOSTS,
     Bound,
     can_limit_single_runs,
     list_limits,
@@ -76,7 +76,7 @@ def _read_entry(place: str, metric: str, fields: Any) -> Iterator[Bound]:
     }
     law = growth_laws.read(str(values.pop("grows")), place) if "grows" in values else ""
     bound = Bound(metric, **values, per_run="share" in values and can_limit_single_runs(metric))
-    if replace(bound, mean=False).of_mean:
+    if replace(bound, mean=False).applies_to_mean:
         if values.get("mean") is False:
             raise UsageError(f"{place}: this claim is always about the mean; remove the key mean")
         bound = replace(bound, mean=False)
@@ -148,7 +148,7 @@ def _check_percentile(place: str, fields: Mapping[str, Any]) -> None:
 def _check_limits(place: str, bound: Bound, *, has_number: bool, has_share: bool) -> None:
     metric = bound.metric
     is_load = metric_names.read_declarations()[metric]["of"] != "run"
-    if has_number and is_load and not (bound.of_mean or bound.per_run):
+    if has_number and is_load and not (bound.applies_to_mean or bound.per_run):
         raise UsageError(
             f"{place}: this load cannot be bounded for individual runs; bound its mean, or choose "
             f"one of {', '.join(OF_MEAN)}"
@@ -157,12 +157,12 @@ def _check_limits(place: str, bound: Bound, *, has_number: bool, has_share: bool
         raise UsageError(f"{place}: `least` is greater than `most`; swap them")
     if bound.baseline and not all(0 < factor < math.inf for _, factor in list_limits(bound)):
         raise UsageError(f"{place}: the factor of a comparison must be above 0, such as 0.7")
-    if bound.hosts is not None and metric not in WITH_HOSTS:
+    if bound.hosts is not None and metric not in HOST_FRACTION_METRICS:
         raise UsageError(
             f"{place}: this metric does not take a fraction of hosts; write "
             f"{_suggest_hosts(metric)}"
         )
-    if bound.hosts is None and metric in WITH_HOSTS:
+    if bound.hosts is None and metric in HOST_FRACTION_METRICS:
         raise UsageError(
             f"{place}: the fraction of hosts is missing; write {_suggest_hosts(metric)}"
         )
@@ -171,7 +171,7 @@ def _check_limits(place: str, bound: Bound, *, has_number: bool, has_share: bool
             f"{place}: hosts = {bound.hosts:g}: choose a fraction above 0 and at most 1, such as "
             "0.999"
         )
-    if (bound.of_mean or not has_number) and has_share:
+    if (bound.applies_to_mean or not has_number) and has_share:
         raise UsageError(f"{place}: this bound is for the mean of all runs; remove the key share")
     if not 0 < bound.share < 1:
         raise UsageError(
@@ -182,7 +182,7 @@ def _check_limits(place: str, bound: Bound, *, has_number: bool, has_share: bool
 
 def _suggest_hosts(metric: str) -> str:
     """Returns an example of a bound on the time to a share of the hosts, in the metric's unit."""
-    return f"{WITH_HOSTS[metric.startswith('rounds')]} = {_HOSTS_EXAMPLE}"
+    return f"{HOST_FRACTION_METRICS[metric.startswith('rounds')]} = {_HOSTS_EXAMPLE}"
 
 
 def _split_limits(bound: Bound) -> Iterator[Bound]:

@@ -43,7 +43,7 @@ def raise_repeats(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell,
     """Returns the cells with `repeats` raised to the number of runs that the bounds need, up to a
     limit. Saturated cells stay as they are, because their repeats divide their rounds."""
     # A limit on a percentile gets its runs later, and only if it is not refuted first.
-    fixed = (bound for bound in bounds if bound.baseline or not bound.of_mean)
+    fixed = (bound for bound in bounds if bound.baseline or not bound.applies_to_mean)
     looks = count_looks(cells)
     hardest = max(fixed, key=lambda bound: count_needed_runs(bound, looks), default=None)
     needed = min(count_needed_runs(hardest, looks), MAX_REPEATS) if hardest else 0

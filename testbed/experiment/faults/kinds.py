@@ -118,7 +118,7 @@ class Fault:
         return "excluded" if spares else "any"
 
     @property
-    def by_chance(self) -> bool:
+    def may_be_absent(self) -> bool:
         """Whether the fault may be absent from a run: its time is random, or its share of nodes is
         0."""
         drawn = self.between_rounds, self.each_round, self.leave_ratio
@@ -287,7 +287,7 @@ class Kind:
     """The fields that its table must have, besides a time and nodes."""
     course: Course = generate_lasting_steps
     """The function that sets the times of its steps."""
-    lifts: bool = False
+    ends_other_faults: bool = False
     """Whether it ends the effects of all other faults, at `nodes` or at all nodes."""
     turns: bool = False
     """Whether its effect comes and goes all the time. Such a fault does not make a node
@@ -309,7 +309,7 @@ class Kind:
         return "down" in self.steps or "up" in self.steps
 
     @property
-    def of_network(self) -> bool:
+    def acts_on_packets(self) -> bool:
         """Whether this kind acts on packets in the network, and not on nodes."""
         return self.of_links or not {"cut", "lossy", "weather"}.isdisjoint(self.steps)
 
@@ -328,13 +328,19 @@ KINDS: dict[str, Kind] = {
         words="{hosts} leave{s} {at}{restart}",
     ),
     "restart": Kind(
-        ("restart",), (*WHEN, *_NODES), lifts=True, words="{hosts} restart{s} {at}, if dead"
+        ("restart",),
+        (*WHEN, *_NODES),
+        ends_other_faults=True,
+        words="{hosts} restart{s} {at}, if dead",
     ),
     "pause": Kind(
         ("pause", "resume"), (*WHEN, *LENGTH, *_NODES), words="{hosts} {is} paused, {during}"
     ),
     "resume": Kind(
-        ("resume",), (*WHEN, *_NODES), lifts=True, words="{hosts} resume{s} {at}, if paused"
+        ("resume",),
+        (*WHEN, *_NODES),
+        ends_other_faults=True,
+        words="{hosts} resume{s} {at}, if paused",
     ),
     "slow": Kind(
         ("pause", "resume"),
@@ -369,7 +375,10 @@ KINDS: dict[str, Kind] = {
         words="{links} {is} down, {during}",
     ),
     "link_up": Kind(
-        ("up",), (*WHEN, *_NODES, "router", "link"), lifts=True, words="{links} {is} up again {at}"
+        ("up",),
+        (*WHEN, *_NODES, "router", "link"),
+        ends_other_faults=True,
+        words="{links} {is} up again {at}",
     ),
     "flap": Kind(
         ("down", "up"),
@@ -387,7 +396,9 @@ KINDS: dict[str, Kind] = {
         spares_source=False,
         words="{hosts} {is} cut off from the rest, {during}",
     ),
-    "heal": Kind(("join",), _AT_ONCE, lifts=True, together=True, words="all partitions heal {at}"),
+    "heal": Kind(
+        ("join",), _AT_ONCE, ends_other_faults=True, together=True, words="all partitions heal {at}"
+    ),
     "loss": Kind(
         ("lossy", "clear"),
         (*_AT_ONCE, *LENGTH, *_NODES, "router", "loss_ratio"),

@@ -186,6 +186,6 @@ def _check_targets(where: str, kind: Kind, values: Mapping[str, Any]) -> None:
             if name in values and name != place:
                 raise UsageError(f"{where}: has both {place} and {name}; remove {name}")
         return
-    for_all = kind.lifts and "each_round" not in values
+    for_all = kind.ends_other_faults and "each_round" not in values
     if "nodes" in kind.fields and "nodes" not in values and not for_all:
         raise UsageError(f"{where}: nodes is missing; add it, for example nodes = 0.5")

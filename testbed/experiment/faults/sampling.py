@@ -125,7 +125,9 @@ class FaultSampler:
             spell = Occurrence(fault, at_s, end_s, length_s < inf, nodes, self.round_s)
             course = chain(fault.record.course(spell, rng), [(inf, "", ())])
             for (step_s, do, some), (next_s, _, _) in pairwise(course):
-                yield Step(step_s, do, some, place, fault.at_infected, fault.record.lifts)
+                yield Step(
+                    step_s, do, some, place, fault.at_infected, fault.record.ends_other_faults
+                )
                 reroute_s = inf if fault.reroute_s is None else step_s + fault.reroute_s
                 if do == "down" and reroute_s < next_s:
                     yield Step(reroute_s, "reroute", some, place, fault.at_infected)
@@ -329,7 +331,11 @@ def check(
     rerouted = {step.fault for step in steps if step.do == "reroute"}
     for place, fault in enumerate(faults):
         victims = len({*timeline.targets[place]} - dead)
-        if type(fault.nodes) is int and victims < fault.nodes and not fault.record.lifts:
+        if (
+            type(fault.nodes) is int
+            and victims < fault.nodes
+            and not fault.record.ends_other_faults
+        ):
             warnings.warn(
                 f"warning: fault {fault}: dead_ratio leaves only {victims} of {graph.nodes} hosts "
                 "for it to hit; lower one of them, or add hosts",
@@ -337,11 +343,11 @@ def check(
                 stacklevel=2,
             )
         if fault.reroute_s is not None and place in happening:
-            _check_detour(fault, graph, in_time=place in rerouted or fault.by_chance)
+            _check_detour(fault, graph, in_time=place in rerouted or fault.may_be_absent)
         _warn_of_static_routes(fault, graph)
         _warn_of_unused_within(fault)
         if place not in happening and (
-            not fault.by_chance or drawing.begin_s(fault) >= drawing.horizon_s
+            not fault.may_be_absent or drawing.begin_s(fault) >= drawing.horizon_s
         ):
             warnings.warn(
                 f"warning: fault {fault}: never happens, because a run ends after "

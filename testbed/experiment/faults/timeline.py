@@ -67,7 +67,7 @@ class Step:
     fault: int = 0
     """The fault's place in the experiment file, from 0."""
     infected: float | None = None
-    lifts: bool = False
+    ends_other_faults: bool = False
     """Whether it ends the effect of all faults, not only of this one."""
 
     @property
@@ -157,13 +157,13 @@ class State:
         return _filter_int_keys(self._held["down"])
 
     @property
-    def severed(self) -> set[str]:
+    def down_links(self) -> set[str]:
         """The keys of the links between routers that are down."""
         return {key for key in self._held["down"] if isinstance(key, str)}
 
     def links(self, graph: Graph) -> tuple[frozenset[Link], frozenset[Link]]:
         """Returns the links between routers that are down, and the subset that routes avoid."""
-        down = {key: find_link_by_key(graph, key) for key in self.severed}
+        down = {key: find_link_by_key(graph, key) for key in self.down_links}
         return frozenset(down.values()), frozenset(down[key] for key in self._avoided)
 
     @property
@@ -235,7 +235,7 @@ class State:
             self._correct.clear()
         return changed
 
-    def parted(self, a: int, b: int) -> bool:
+    def are_disconnected(self, a: int, b: int) -> bool:
         """Returns whether the two nodes cannot reach each other now."""
         return _are_separated(a, b, self._held["down"], self._parting)
 
@@ -282,12 +282,12 @@ class State:
         return changed
 
     def _end_effect(self, step: Step, held: dict[Key, set[int]]) -> tuple[Key, ...]:
-        """Removes the step's fault from the causes in `held`, or all causes if the step `lifts`.
-        Returns the nodes, links or faults that are no longer affected."""
+        """Removes the step's fault from the causes in `held`, or all causes if the step
+        `ends_other_faults`. Returns the nodes, links or faults that are no longer affected."""
         changed = []
         for key in self._get_affected_keys(step) or tuple(held):
             faults = held.get(key, set())
-            left = set() if step.lifts else faults - {step.fault}
+            left = set() if step.ends_other_faults else faults - {step.fault}
             if left:
                 held[key] = left
             elif faults:
@@ -297,7 +297,7 @@ class State:
 
     def _get_affected_keys(self, step: Step) -> tuple[Key, ...]:
         if step.effect and step.effect.on == "path":
-            return ALL if step.lifts else (step.fault,)
+            return ALL if step.ends_other_faults else (step.fault,)
         return (self._links[step.fault],) if step.fault in self._links else step.nodes
 
     def _find_lasting_causes(self, effect: str) -> dict[Key, set[int]]:

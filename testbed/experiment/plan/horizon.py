@@ -184,7 +184,11 @@ class DoublingLimit:
         cell = self._cell
         if not gossips_forever(cell.protocol, cell.options):
             return False
-        if faults and cell.run.kind == "stream" and (faults.cuts or faults.down or faults.severed):
+        if (
+            faults
+            and cell.run.kind == "stream"
+            and (faults.cuts or faults.down or faults.down_links)
+        ):
             return False  # a stream waits for nodes that are cut off
         dead = len(faults.dead) if faults else 0
         kills = [fault for fault in cell.faults if "kill" in fault.record.steps]

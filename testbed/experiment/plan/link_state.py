@@ -17,13 +17,13 @@ from testbed.experiment.programs import catalog
 from testbed.spelling import join_words
 from topologies.links import impairment_effects
 
-STATES = {
+STATEFUL_FIELDS = {
     name: impairment_effects.FIELDS[name].words
     for name in impairment_effects.list_fields(*impairment_effects.STATE)
 }
 """The fields of `Impairment` that give a link a state, and their names in messages."""
 
-AMPLE_MBIT = 1000
+MIN_SHARED_LINK_RATE_MBIT = 1000
 """With "auto", runs share links of this rate or more. A full frame takes 12 µs there, less than an
 agent needs to send it. The fastest shipped experiment, with 20,000 small datagrams a second, uses
 3% of it."""
@@ -39,7 +39,7 @@ def describe_link_states(cell: Cell) -> list[str]:
         fields.remove("rate_mbit")
     rows = (row for fault in cell.faults for row in fault.profile or ())
     fields |= {name for row in rows for name, value in row.fields if value}
-    return [words for name, words in STATES.items() if name in fields]
+    return [words for name, words in STATEFUL_FIELDS.items() if name in fields]
 
 
 def _rates_are_ample(cell: Cell) -> bool:
@@ -48,7 +48,7 @@ def _rates_are_ample(cell: Cell) -> bool:
     run = cell.run
     paced = not (run.concurrent or run.kind == "stream" or catalog.find(cell.protocol_source))
     slowest_mbit = min(each.rate_mbit for each in cell.graph().impairments() if each.rate_mbit)
-    return paced and run.payload_bytes <= MAX_SMALL and slowest_mbit >= AMPLE_MBIT
+    return paced and run.payload_bytes <= MAX_SMALL and slowest_mbit >= MIN_SHARED_LINK_RATE_MBIT
 
 
 def runs_interfere(cell: Cell) -> bool:

@@ -13,7 +13,7 @@ from testbed.experiment.settings import RunSettings
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
+class StartCommand:
     """The command that starts one run on all agents, with everything that they need to know."""
 
     run: int
@@ -50,7 +50,7 @@ class Order:
     """All settings from the experiment's table `[run]`, also settings without a field above."""
 
     @property
-    def first_ns(self) -> int:
+    def first_multicast_ns(self) -> int:
         """Returns the time when the first multicast of a source is due, in nanoseconds since the
         start of the run."""
         return due_ns(0, self.interval_s, self.warm_up_s)

@@ -18,7 +18,7 @@ from testbed.errors import UsageError
 from testbed.experiment import faults
 from testbed.experiment.cells import Cell
 from testbed.experiment.plan import link_state, saturation, void_reasons
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.experiment.probes.protocol_traits import runs_until_quiet
 from testbed.experiment.programs import catalog
 
@@ -36,7 +36,7 @@ EULER = 0.5772
 class Replicate:
     """One run: the command that starts it (`order`), and its result."""
 
-    order: Order
+    order: StartCommand
     cell: Cell
     boot: int
     """The serial number, within the experiment, of the network on which the run takes place."""
@@ -207,7 +207,7 @@ def replicates(
     for repeat in range(first, first + count):
         run_seed = derive_seed(seed, "run", cell.index, cell.first_repeat + repeat)
         rng = Random(derive_seed(run_seed, "source"))
-        order = Order(
+        order = StartCommand(
             run=next(numbers),
             seed=run_seed,
             protocol=cell.protocol_source,

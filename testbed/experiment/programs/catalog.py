@@ -23,10 +23,10 @@ from testbed.experiment.programs.description import MAELSTROM, Program
 
 FOLDER = Path(__file__).parent / "shipped"
 
-TIMING = ""
+UNKNOWN_TIMING = ""
 """Stands for a mode of `agents.timing`, since nobody knows when the rounds of a program begin."""
 
-SECOND = 1.0
+DEFAULT_PERIOD_S = 1.0
 """The gossip period that the runner assumes for a program without one."""
 
 

@@ -70,7 +70,7 @@ MAELSTROM = "maelstrom"
 deliveries. Such a program needs no TOML file, because `maelstrom:./my-node` describes it."""
 
 
-WIRES = ("udp", "tcp")
+MAELSTROM_TRANSPORTS = ("udp", "tcp")
 """The transports over which the testbed can carry the messages of a Maelstrom node."""
 
 NEW_START = "(testbed) a new start\n"
@@ -160,7 +160,7 @@ class Program:
         """The string from which `description_reader.parse` returns this description."""
         if self.path.suffix.lower() == ".toml":
             return str(self.path)
-        return f"{MAELSTROM}:{shlex.join(self.filled(self.start, {}))}"
+        return f"{MAELSTROM}:{shlex.join(self.fill_placeholders(self.start, {}))}"
 
     @property
     def search_path(self) -> str:
@@ -219,7 +219,7 @@ class Program:
         from 0."""
         return (words for key, words in commands.items() if _selects_host(key, number))
 
-    def filled(self, words: Iterable[str], values: Mapping[str, object]) -> list[str]:
+    def fill_placeholders(self, words: Iterable[str], values: Mapping[str, object]) -> list[str]:
         """Returns a command with the placeholders in its arguments filled in."""
         return [word.format_map(values) for word in words]
 

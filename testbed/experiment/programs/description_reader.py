@@ -23,13 +23,13 @@ from testbed.experiment.programs.description import (
     HOST_RANGE,
     HOSTNAME_COUNTER,
     MAELSTROM,
+    MAELSTROM_TRANSPORTS,
     MAX_PORT,
     NEIGHBOURS,
     PAYLOAD_PLACEHOLDERS,
     PEERS_BY_PORT,
     PLACEHOLDERS,
     SHAPES,
-    WIRES,
     Program,
 )
 
@@ -110,7 +110,7 @@ KEYS: Mapping[str, tuple[str, str]] = {
 """The type of each key, and an example for error messages. "words" is a list of strings."""
 _ALLOWED_VALUES = (
     OptionInfo("speaks", str, "", choices=(MAELSTROM,)),
-    OptionInfo("wires", str, choices=WIRES),
+    OptionInfo("wires", str, choices=MAELSTROM_TRANSPORTS),
     OptionInfo("base_port", int, low=1, high=MAX_PORT),
     OptionInfo("period_s", float, low=0.01, high=3600),
     OptionInfo("ready_s", float, low=1, high=1e6),

@@ -263,9 +263,9 @@ class GossipCommands:
         sides = []
         while remaining:
             first = remaining[0]
-            side = [node for node in remaining if not faults.parted(first, node)]
+            side = [node for node in remaining if not faults.are_disconnected(first, node)]
             sides.append(abbreviate_distinct_names(hosts.list_names(side)))
-            remaining = [node for node in remaining if faults.parted(first, node)]
+            remaining = [node for node in remaining if faults.are_disconnected(first, node)]
         self._print(f"sides: {' | '.join(sides)}; `heal` reconnects them")
 
     def do_heal(self, line: str) -> None:

@@ -156,7 +156,8 @@ def format_detector_rows(controller: RunController) -> Iterator[str]:
             (node, other)
             for node in monitor.alive
             for other in range(state.nodes)
-            if other not in monitor.alive or state.parted(node, other)  # no path between them
+            # No path between them.
+            if other not in monitor.alive or state.are_disconnected(node, other)
         }
         if latest == unreachable:
             yield "all hosts know " + ("who is dead or cut off" if latest else "that all are alive")

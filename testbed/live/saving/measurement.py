@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.settings import RunSettings
 from testbed.live.saving.description import Description
@@ -21,11 +21,11 @@ class Load(NamedTuple):
 
     core: Sequence[Count]
     """The counts whose sum is the core's load."""
-    sum_amounts: Callable[[], loads.Amounts]
+    sum_amounts: Callable[[], loads.TrafficCounts]
     """Computes `amounts`. Most readings of a run's own counts are needed only for the core."""
 
     @property
-    def amounts(self) -> loads.Amounts:
+    def amounts(self) -> loads.TrafficCounts:
         """The packets and bytes of each router and link."""
         return self.sum_amounts()
 
@@ -40,7 +40,7 @@ class Measurement:
 
     title: str
     """A phrase for warnings, such as "the rumor from h1"."""
-    order: Order
+    order: StartCommand
     """The command that started the run on the agents."""
     gossip_seed: int
     """The seed of the `start_gossip` call, from which each run's seed is derived."""

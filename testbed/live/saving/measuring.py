@@ -246,8 +246,12 @@ class Measurer:
                 # made for later rumors would count as its faults.
                 last_arrival_ns = max(run.arrivals_ns.values(), default=0)
                 stalled = superseded and not run.alive <= run.arrivals_ns.keys()
-                if stalled and run.given_up and last_arrival_ns <= run.given_up.time_ns:
-                    last = run.given_up
+                if (
+                    stalled
+                    and run.unsuccessful_wait_sample
+                    and last_arrival_ns <= run.unsuccessful_wait_sample.time_ns
+                ):
+                    last = run.unsuccessful_wait_sample
                 yield self._measure_dissemination(run, last)
             elif (
                 not superseded
@@ -388,7 +392,7 @@ def _make_series(run: Run, samples: Sequence[Sample], start_ns: int) -> list[loa
 def _describe_overdue_rounds(runs: Sequence[Run], last: Sample) -> str:
     """Returns a reason to void the runs if over 1% of the rounds that were due by the sample `last`
     ran late, and only after that sample. Otherwise, it returns ""."""
-    records, *_ = collector.join_pieces(piece for run in runs for piece in run.records)
+    records, *_ = collector.join_trace_chunks(piece for run in runs for piece in run.records)
     # A tick is the start of a host's round, and its `value` is its lateness in ns.
     due = records["time_ns"] - records["value"] <= last.time_ns
     if not len(ticks := records[due & (records["event"] == Event.tick)]):

@@ -58,7 +58,7 @@ class _PendingResult(Result):
                     # This evaluates the claims and summarizes the tables.
                     outcome = finish.judge_tables(fields["run_dir"], fields["tables"])
                     stored = replace(outcome, run_dir=absolute_dir)
-                    _complete_directory(stored, fields["tables"], draws=fields["_draws"])
+                    _complete_directory(stored, fields["tables"], draw_plots=fields["_draws"])
             except KeyboardInterrupt as interrupt:
                 interrupt.add_note(_format_hint(absolute_dir))
                 raise
@@ -73,18 +73,20 @@ class _PendingResult(Result):
         return getattr(self, name)
 
 
-def conclude_save(run_dir: Path, tables: RunTables, *, draws: bool) -> Result:
-    """Returns the result of a save, whose `tables` are in `run_dir`. The first save that `draws`
-    plots does so at once, and later ones are deferred."""
+def conclude_save(run_dir: Path, tables: RunTables, *, draw_plots: bool) -> Result:
+    """Returns the result of a save, whose `tables` are in `run_dir`. The first save with
+    `draw_plots` draws them at once, and later ones are deferred."""
     absolute_dir = run_dir.absolute()
     _deferred.pop(absolute_dir, None)  # this save replaces the earlier one
     can_defer = (
-        absolute_dir in _drawn if draws else tables.manifest["script"]["saves"] > IMMEDIATE_SAVES
+        absolute_dir in _drawn
+        if draw_plots
+        else tables.manifest["script"]["saves"] > IMMEDIATE_SAVES
     )
     if can_defer and not multiprocessing.parent_process():  # a pool worker may skip `atexit`
-        return _defer_evaluation(run_dir, tables, draws=draws)
-    outcome = finish.conclude(run_dir, draw_plots=draws)
-    if draws:
+        return _defer_evaluation(run_dir, tables, draw_plots=draw_plots)
+    outcome = finish.evaluate_and_plot(run_dir, draw_plots=draw_plots)
+    if draw_plots:
         _drawn.add(absolute_dir)
     summary, notes = [*map(dict, outcome.summary)], tuple(note.text for note in outcome.notes)
     result = Result(run_dir, tables, outcome.verdicts, summary, notes, outcome.notes)
@@ -98,11 +100,11 @@ def _register_result(result: Result) -> Result:
     return result
 
 
-def _defer_evaluation(run_dir: Path, tables: RunTables, *, draws: bool) -> Result:
+def _defer_evaluation(run_dir: Path, tables: RunTables, *, draw_plots: bool) -> Result:
     """Returns a result for the `tables` in `run_dir` that is evaluated at its first use, or when
     the program ends."""
     result, absolute_dir = _register_result(Result(run_dir, tables, (), [])), run_dir.absolute()
-    vars(result).update(_is_unevaluated=True, _draws=draws)
+    vars(result).update(_is_unevaluated=True, _draws=draw_plots)
     for each in _results[absolute_dir].values():
         object.__getattribute__(each, "__dict__")["_absolute_dir"] = absolute_dir
         object.__setattr__(each, "__class__", _PendingResult)
@@ -135,7 +137,7 @@ def _format_hint(run_dir: Path) -> str:
     return f"the runs are saved: testbed plot {shlex.quote(str(run_dir))}"
 
 
-def _complete_directory(outcome: Outcome, tables: RunTables, *, draws: bool) -> None:
+def _complete_directory(outcome: Outcome, tables: RunTables, *, draw_plots: bool) -> None:
     """Writes verdicts, table and plots, unless the run directory is gone or has a later save. The
     runs are safe and the program may be ending, so a failure is only a warning."""
     run_dir = outcome.run_dir
@@ -148,7 +150,7 @@ def _complete_directory(outcome: Outcome, tables: RunTables, *, draws: bool) -> 
             if schema_checks.read_document(manifest)["script"] != tables.manifest["script"]:
                 return
             finish.store_verdicts(outcome)
-            if draws:
+            if draw_plots:
                 with atomic_files.plots_lock(run_dir / "plots"):
                     plots.draw([tables], run_dir / "plots")
             analysis_cache.save_cache(run_dir, tables)

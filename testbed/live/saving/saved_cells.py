@@ -19,7 +19,7 @@ from typing import Any
 from testbed.analysis.queries import faults
 from testbed.errors import UsageError
 from testbed.experiment import Cell
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.experiment.probes.recurring_timers import read_timers
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import RunSettings
@@ -77,7 +77,7 @@ def complete_labels(cells: Sequence[Cell]) -> list[Cell]:
     return [replace(cell, label=UNLABELLED) if cell.label is None else cell for cell in cells]
 
 
-def make_cell(order: Order, network: Description, settings: RunSettings) -> Cell:
+def make_cell(order: StartCommand, network: Description, settings: RunSettings) -> Cell:
     """Returns the cell for live runs with this start command (`order`), network and settings. It
     stores the network as text, unless a built-in topology reproduces that network."""
     cell = Cell(
@@ -91,7 +91,7 @@ def make_cell(order: Order, network: Description, settings: RunSettings) -> Cell
         ),
         nodes=network.graph.nodes,
         loss_ratio=network.loss_ratio,
-        timing=programs.TIMING if programs.find(order.protocol) else order.timing,
+        timing=programs.UNKNOWN_TIMING if programs.find(order.protocol) else order.timing,
         run=settings,
     )
     if network.topology in catalog.names():

@@ -65,7 +65,7 @@ from testbed.reports.export import table_csv
 from testbed.runner import manifest_entries, message_types, void_checks
 from testbed.runner.run_tables import RunTableBuffer
 from testbed.runner.stored.repetition import write_copies
-from testbed.verdicts.selection import LEAST_RUNS
+from testbed.verdicts.selection import MIN_RUNS_PER_CELL
 from topologies.graph import Graph
 lazy from testbed.runner.emulation import ignored_limits
 
@@ -101,8 +101,7 @@ def save(
             raise call_arguments.make_argument_error(
                 "name", name, "this name is reserved; choose another"
             )
-        # `draws` says whether to draw the plots.
-        folder, draws = (
+        folder, draw_plots = (
             call_arguments.check_path("results", results),
             call_arguments.check_flag("plots", plots),
         )
@@ -130,9 +129,9 @@ def save(
             if chosen:
                 known_claims.files(chosen)
             expected = call_arguments.check_strings("expect", expect)
-            return _save_runs(name, measurements, folder, chosen, expected, draws=draws)
+            return _save_runs(name, measurements, folder, chosen, expected, draw_plots=draw_plots)
         except UsageError as invalid:
-            stored = _save_runs(name, measurements, folder, None, draws=False).run_dir
+            stored = _save_runs(name, measurements, folder, None, draw_plots=False).run_dir
             raise UsageError(f"{invalid}. The runs are saved in {stored}") from invalid
 
 
@@ -143,7 +142,7 @@ def _save_runs(
     claims: tuple[str, ...] | None,
     expect: Sequence[str] = (),
     *,
-    draws: bool,
+    draw_plots: bool,
 ) -> Result:
     """Adds the measurements to this script's run directory, and evaluates `claims`. If that is
     None, it evaluates the claims of the last save, or else the default claims. In a loop of saves,
@@ -159,7 +158,7 @@ def _save_runs(
             final, tables = _write_run_directory(
                 checkpoints, merged.recording, folder, earlier, sources
             )
-        result = pending_result.conclude_save(final, tables, draws=draws)
+        result = pending_result.conclude_save(final, tables, draw_plots=draw_plots)
     if merged.copies:
         same_seeds.append(
             f"{merged.copies} of the runs had the same seed and conditions as another run, and "
@@ -356,9 +355,14 @@ class _MergedRuns:
             table: pd.DataFrame = getattr(stored, name)
             if "cell" in table:
                 table = table.assign(cell=table["cell"].map(self._new_cell_indices))
-            # Stored message types are offset by a multiple of `NEXT` per protocol. Remove that.
-            if "type" in table and len(table) and table["type"].max() >= message_types.NEXT:
-                table = table.assign(type=np.fmod(table["type"], message_types.NEXT))
+            # Stored message types are offset by a multiple of `PROTOCOL_STRIDE` per protocol.
+            # Remove that.
+            if (
+                "type" in table
+                and len(table)
+                and table["type"].max() >= message_types.PROTOCOL_STRIDE
+            ):
+                table = table.assign(type=np.fmod(table["type"], message_types.PROTOCOL_STRIDE))
             tables[name] = table
         parameters = {
             cell.index: make_cell_columns(cell)["parameters"] for cell in experiment.cells
@@ -428,7 +432,7 @@ class _NewRuns(RunTableBuffer):
         link_failures = (step for step in timeline.steps if step.do == "down")
         self._disconnected[run] = frozenset(node for step in link_failures for node in step.nodes)
         self._restarts[run] = measured.restarts
-        records, hosts, _ = collector.join_pieces(measured.records)
+        records, hosts, _ = collector.join_trace_chunks(measured.records)
         records["run"] = run
         self._events.append(
             collector.make_events(records, hosts, pd.Series({run: measured.start_ns}))
@@ -528,7 +532,7 @@ def _has_only_loads(cells: Sequence[Cell]) -> bool:
     spread."""
     repeats = (cell.run.repeats for cell in cells if cell.run.kind == "dissemination")
     saturated = any(cell.run.kind == "saturated" for cell in cells)
-    return saturated and max(repeats, default=0) < LEAST_RUNS
+    return saturated and max(repeats, default=0) < MIN_RUNS_PER_CELL
 
 
 def _choose_default_claims(cells: Sequence[Cell]) -> tuple[str, ...]:

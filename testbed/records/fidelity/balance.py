@@ -55,7 +55,7 @@ class Balance:
         excused = sum(packets for (_, who), packets in self.unasked.items() if who in spared)
         return max(0, min(self.missing, sum(self.unasked.values())) - excused)
 
-    def worded(self) -> str:
+    def describe_counts(self) -> str:
         """Returns the balance's non-zero counts as text, such as "10 sent against 9 read"."""
         text = f"{_format_sum(self.came.items())} against {_format_sum(self.went.items())}"
         bounds = [*self.at_most.items(), *_label_losses(self.unasked)]
@@ -74,7 +74,7 @@ class Unexplained:
 
     @classmethod
     def find_in(cls, balance: Balance) -> Unexplained:
-        packets, why = balance.unexplained, balance.worded()
+        packets, why = balance.unexplained, balance.describe_counts()
         if packets < 0:
             why += "; is another program sending UDP here?"
         return cls(balance.place, packets, why)

@@ -42,7 +42,7 @@ MAX_VOIDED_SHARE = 0.05
 """The share of a cell's runs that may be voided. Above it the others are no longer a fair
 sample."""
 
-GATES = {
+LATENESS_CHECKS = {
     "tick_p99_s": ("rounds", ("tick",)),
     "receive_p99_s": ("receipts", ("receive", "duplicate")),
     "start_p99_s": ("starts", ("start",)),
@@ -105,7 +105,9 @@ def find_disturbed_runs(
     return {*starts_ns.index[next_ns - starts_ns <= look_back_ns]}
 
 
-def late_share(runs: pd.DataFrame, gates: Collection[str] = tuple(GATES)) -> float:
+def compute_lateness_ratio(
+    runs: pd.DataFrame, gates: Collection[str] = tuple(LATENESS_CHECKS)
+) -> float:
     """Returns the lateness of a cell, as a share of its round.
 
     A run's lateness is the largest of its columns `gates`. The cell's is that of its latest run,
@@ -130,7 +132,7 @@ def void_runs(runs: pd.DataFrame, events: pd.DataFrame) -> pd.DataFrame:
     """
     judged = runs.copy()
     is_measured = (events["time_ns"] >= 0) | (events["event"] == "start")
-    for name, (_, kinds) in GATES.items():
+    for name, (_, kinds) in LATENESS_CHECKS.items():
         late = events.loc[is_measured & events["event"].isin(kinds), ["run", "value"]]
         judged[name] = judged["run"].map(late.groupby("run")["value"].quantile(0.99) / 1e9)
         judged[name] = judged[name].astype(float)
@@ -177,7 +179,7 @@ def _describe_lateness(run: Mapping[Any, Any], has_failed: bool) -> Iterator[Voi
     unless it `has_failed`, which already explains that."""
     if not (has_failed or any(np.isfinite(run[name]) for name in ("tick_p99_s", "receive_p99_s"))):
         yield VoidReason("no round or received message was recorded")
-    for name, (word, _) in GATES.items():
+    for name, (word, _) in LATENESS_CHECKS.items():
         yield describe_if_late(word, run[name], run["round_s"])
 
 
@@ -286,7 +288,7 @@ def summarize(
         "unexplained": list(unexplained),
         "runs": len(runs),
         "voided": int(runs["voided"].sum()),
-        **{name: float(runs[name].max()) for name in GATES},
+        **{name: float(runs[name].max()) for name in LATENESS_CHECKS},
         **notes,
     }
 
@@ -325,7 +327,7 @@ def merge_documents(documents: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
         "unexplained": [text for each in documents for text in each["unexplained"]],
         "runs": sum(each["runs"] for each in documents),
         "voided": sum(each["voided"] for each in documents),
-        **{name: max((each[name] for each in documents), default=0.0) for name in GATES},
+        **{name: max((each[name] for each in documents), default=0.0) for name in LATENESS_CHECKS},
         **count_repeated_runs(documents),
     }
 

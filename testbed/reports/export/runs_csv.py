@@ -79,7 +79,7 @@ def _make_note(measure: Measure, row: Row, runs: Sequence[_Run], mismatch: str) 
     return f"no mean: {note}" if measure.obstacle(row) else str(note)
 
 
-def _describe_run(run: _Run, notes: Mapping[str, str], topic: figures.Topic | None) -> Record:
+def _describe_run(run: _Run, notes: Mapping[str, str], topic: figures.ResultKind | None) -> Record:
     """`notes` has an entry for each metric to show."""
     record = {"run": run["run"], "valid": "no" if run["voided"] else "yes"}
     record["valid_note"] = run["reasons"] if run["voided"] else ""

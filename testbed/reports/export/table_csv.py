@@ -16,14 +16,14 @@ from testbed.analysis import metrics
 from testbed.evaluation.effects import cheapest_cell, chosen_metrics, compared_measures, row_results
 from testbed.evaluation.effects.compared_measures import Measure
 from testbed.evaluation.rows import (
-    equal_terms,
     figures,
+    measurement_checks,
     percentile_entries,
     row_settings,
     run_kinds,
 )
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import Figures, Mean
+from testbed.evaluation.rows.figures import Mean, SummaryFigures
 from testbed.experiment.files import spreadsheet
 from testbed.records import atomic_files
 from testbed.records.tables import RunTables
@@ -104,7 +104,7 @@ def _qualify_setting(setting: str, rows: Sequence[Row]) -> str:
     return f"protocol.{setting}" if is_option else f"topology.{setting}"
 
 
-def choose_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
+def choose_measures(rows: Sequence[Row], shown: SummaryFigures) -> list[Measure]:
     """Returns the measures that get CSV columns: the measures of the terminal's table except the
     coverage, and every measure with a bound."""
     if not rows:
@@ -135,7 +135,7 @@ def describe_measure(measure: Measure, row: Row, mismatch: str) -> Record:
         return _make_mean_columns(name, Mean(math.nan, math.nan, math.nan, 0)) | {
             f"{name}_note": obstacle
         }
-    until = measure.figure.counted([row]) or equal_terms.describe_count_end(name, row)
+    until = measure.figure.counted([row]) or measurement_checks.describe_count_end(name, row)
     is_of_some_runs = metrics.load(name).OF == "run" and mean.runs < figures.count_valid_runs(row)
     wait = row.get("late_by_polling", {}).get(name)
     notes = [
@@ -150,10 +150,10 @@ def describe_measure(measure: Measure, row: Row, mismatch: str) -> Record:
     return _make_mean_columns(name, mean) | {f"{name}_note": "; ".join(filter(None, notes))}
 
 
-def _find_coverage(row: Row, shown: Figures) -> Mean:
+def _find_coverage(row: Row, shown: SummaryFigures) -> Mean:
     """Returns a cell's mean share of successes (0..1), such as the share of hosts reached."""
     assert shown.topic is not None
-    mean = figures.figure(shown.topic.metric).mean(row)
+    mean = figures.make_figure(shown.topic.metric).mean(row)
     if shown.topic.best == 0:
         return Mean(1 - mean.value, 1 - mean.high, 1 - mean.low, mean.runs)
     return mean

@@ -2,8 +2,8 @@
 and the verdicts on its parts.
 
 A `Standing` is the overall result of a claim. Its `rows` are the verdicts on the claim's parts, and
-`deciding` are those that determine the result. A part's `check` is true if the part is only a
-sanity check of the testbed. A verdict's `evidence` says where its data came from, such as
+`deciding_verdicts` are those that determine the result. A part's `check` is true if the part is
+only a sanity check of the testbed. A verdict's `evidence` says where its data came from, such as
 "emulated", and `from_model` marks data from a mathematical model.
 """
 
@@ -89,11 +89,11 @@ def make_claim_entries(
 def _make_claim_entry(result: Standing, left_out: Sequence[str], *, of_script: bool) -> ClaimEntry:
     rows, claim = result.rows, result.claim
     parts = claim.parts if claim else {}
-    stated = _select_stated_verdicts(result.deciding, parts)
+    stated = _select_stated_verdicts(result.deciding_verdicts, parts)
     facts = [
         *_describe_results(result),
         *_explain_verdicts(stated, parts, rows),
-        *_explain_blocked_part(result.deciding),
+        *_explain_blocked_part(result.deciding_verdicts),
         *describe_unmet_assumptions(rows),
     ]
     remedy = standing_lines.suggest_remedy(result, of_validation=not of_script)
@@ -137,7 +137,7 @@ def _describe_results(result: Standing) -> list[str]:
     )
     texts += standing_lines.describe_other_constants(result)
     # The claim is about growth, but the runs had only one network size.
-    if result.one_size:
+    if result.needs_more_sizes:
         texts.append(standing_lines.ONE_SIZE)
     return [f"{text[0].upper()}{text[1:]}." for text in texts]
 
@@ -150,11 +150,11 @@ def _select_stated_verdicts(rows: Sequence[Verdict], parts: Mapping[str, Part]) 
     # `says` is a part's sentence for readers, and is empty if it has none.
     says = {name: part.says for name, part in parts.items()}
     first = wording.choose_decisive_verdict(rows, says)
-    if first is None or first.verdict not in wording.HELD:
+    if first is None or first.verdict not in wording.HOLDING_VERDICTS:
         return [first] if first else []
     sentences: dict[str, Verdict] = {}
     for row in rows:
-        if says.get(row.part) and row.verdict in wording.HELD:
+        if says.get(row.part) and row.verdict in wording.HOLDING_VERDICTS:
             sentences.setdefault(says[row.part], row)
     return [*sentences.values()] or [first]
 

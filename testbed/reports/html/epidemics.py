@@ -84,10 +84,10 @@ def _arrange_dots(count: int) -> list[complex]:
     return [rect(1.35 * math.sqrt(n + 0.5), GOLDEN_ANGLE * n) for n in range(count)]
 
 
-def of(tables: RunTables, *, with_failed: bool = False) -> list[Epidemic]:
+def make_epidemics(tables: RunTables, *, with_failed: bool = False) -> list[Epidemic]:
     """Returns the epidemics that a page can play for a run directory; empty if no events were
     recorded. `with_failed` adds runs that missed hosts."""
-    runs = tables.healthy()
+    runs = tables.valid_runs()
     runs = runs[(runs["sources"] != "all") & (runs["nodes"] <= MOST_HOSTS)]
     if runs.empty or tables.deliveries.empty or tables.hosts.empty:
         return []

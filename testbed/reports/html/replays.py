@@ -61,15 +61,15 @@ def list_replays(tables: RunTables, rows: Sequence[Row], experiment: str) -> lis
     """Returns the replays of a run directory, named after their cells. The cells that the result's
     summary sentence describes come first, and among those the protocols with the best delivery,
     time and cost."""
-    names = cell_summary.names(rows)
+    names = cell_summary.make_row_labels(rows)
     cells = {row["cell"]: (name, row) for name, row in zip(names, rows, strict=True)}
     main_cells = varied.find_main_cells(rows)
     main_rows = main_cells.rows if main_cells else []
     main_losses = {row["loss_ratio"] for row in main_rows}
-    best_cells = {row["cell"] for row in figures.of(rows).best(main_rows)}
+    best_cells = {row["cell"] for row in figures.choose_summary_figures(rows).best(main_rows)}
     ranked: list[tuple[tuple[float, ...], Replay]] = []
     has_failed_run = False
-    for epidemic in epidemics.of(tables, with_failed=True):
+    for epidemic in epidemics.make_epidemics(tables, with_failed=True):
         name, row = cells[epidemic.cell]
         if loss := row["loss_ratio"]:
             name += f", {loss:.0%} loss"

@@ -103,7 +103,7 @@ def load_content(
         left_out=len(replays) - len(shown),
         health=health,
         runs=sum(len(each.runs) for each in tables),
-        voided=sum(len(each.runs) - len(each.healthy()) for each in tables),
+        voided=sum(len(each.runs) - len(each.valid_runs()) for each in tables),
         command=origin.find_command(manifest),
         seed=manifest.get("seed", 0),
         machine=describe_machine(manifest),

@@ -164,7 +164,7 @@ def write_comparison(found: Comparison, file: Path) -> Path:
 def comparison(found: Comparison, home: str = "") -> str:
     """Returns the HTML page of a comparison. `home` is the address of a list to link to."""
     from testbed.analysis.stats.estimates import Interval
-    from testbed.evaluation.effects.comparability import ALIKE
+    from testbed.evaluation.effects.comparability import EQUIVALENCE_MARGIN
     from testbed.reports.html import charts, rendering
     from testbed.reports.terminal import effects_table, text_tables, verdict_blocks
     from testbed.summary.answer.group_comparison import format_condition_value
@@ -173,7 +173,7 @@ def comparison(found: Comparison, home: str = "") -> str:
         charts.make_strip(
             row.difference,
             Interval(row.low, row.high),
-            Interval(-ALIKE * abs(row.first), ALIKE * abs(row.first)),
+            Interval(-EQUIVALENCE_MARGIN * abs(row.first), EQUIVALENCE_MARGIN * abs(row.first)),
             Interval(0.0, 0.0),
         )
         for row in found.rows

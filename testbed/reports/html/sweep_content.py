@@ -82,7 +82,7 @@ def load_sweep_content(
             **count_repeated_runs(healths),
         },
         runs=sum(len(each.runs) for each in tables),
-        voided=sum(len(each.runs) - len(each.healthy()) for each in tables),
+        voided=sum(len(each.runs) - len(each.valid_runs()) for each in tables),
         command=origin.find_command(plan),
         seed=plan.get("seed", 0),
         machine=describe_machine(tables[0].manifest),

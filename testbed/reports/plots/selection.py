@@ -14,7 +14,7 @@ from testbed.reports.plots.general import labels
 from testbed.reports.plots.style import theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.spelling import join_words
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 
 def list_protocols(tables: Sequence[RunTables]) -> list[str]:
@@ -67,17 +67,19 @@ def add_cost_until(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
 
 
 def query_runs(
-    tables: Sequence[RunTables], arm: Arm, query: Callable[[RunTables], pd.DataFrame]
+    tables: Sequence[RunTables], arm: ComparableRuns, query: Callable[[RunTables], pd.DataFrame]
 ) -> pd.DataFrame:
     """Returns the rows of a query that belong to the healthy runs of an arm."""
-    by_directory = arm.healthy.groupby("directory")[["run"]]
+    by_directory = arm.valid_runs.groupby("directory")[["run"]]
     return pd.concat(query(tables[int(str(place))]).merge(runs) for place, runs in by_directory)
 
 
-def average_note_by_round(tables: Sequence[RunTables], arm: Arm, name: str) -> pd.Series[float]:
+def average_note_by_round(
+    tables: Sequence[RunTables], arm: ComparableRuns, name: str
+) -> pd.Series[float]:
     """Returns the mean value of the notes of that name that the nodes recorded, for each round of
     an arm's runs. The index is in seconds."""
-    round_s = float(arm.healthy["round_s"].iloc[0])
+    round_s = float(arm.valid_runs["round_s"].iloc[0])
     rows = query_runs(tables, arm, lambda each: notes.named(each.events, name))
     return rows.groupby(rows["time_ns"] / 1e9 // round_s * round_s)["value"].mean()
 
@@ -118,13 +120,15 @@ def count_largest_cells(tables: Sequence[RunTables]) -> int:
     return sizes.count(max(sizes, default=0))
 
 
-def split_by_size(arms: Sequence[Arm]) -> list[Arm]:
+def split_by_size(arms: Sequence[ComparableRuns]) -> list[ComparableRuns]:
     """Splits each arm into one arm for each size that has healthy runs, the largest sizes first."""
     split = [arm.at_size(cell.nodes) for arm in arms for cell in arm.cells]
-    return sorted((arm for arm in split if len(arm.healthy)), key=lambda arm: -arm.sizes[0])
+    return sorted((arm for arm in split if len(arm.valid_runs)), key=lambda arm: -arm.sizes[0])
 
 
-def select_comparable(arms: Sequence[Arm], shown: Collection[str]) -> tuple[list[Arm], int]:
+def select_comparable(
+    arms: Sequence[ComparableRuns], shown: Collection[str]
+) -> tuple[list[ComparableRuns], int]:
     """Returns the arms that differ from the first arm of the largest size only in the settings
     `shown`, each at one size. Also returns the number of cells that are left out."""
     every = split_by_size(arms)

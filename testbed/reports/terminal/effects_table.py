@@ -14,7 +14,7 @@ from testbed.evaluation.effects.axes import BY_PROTOCOL, TableCell, group_by
 from testbed.evaluation.effects.compared_measures import COVERAGE, MISSED, UNTESTED, Measure
 from testbed.evaluation.effects.comparison_table import Table
 from testbed.evaluation.effects.contrasts import NO_TEST, CellComparison, MeasureEffect
-from testbed.evaluation.rows import cell_row, equal_terms, figures, row_settings, run_kinds
+from testbed.evaluation.rows import cell_row, figures, measurement_checks, row_settings, run_kinds
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.experiment.faults.kinds import KINDS
@@ -34,8 +34,8 @@ from testbed.summary.answer.answer import AnnotatedTable, Answer
 from testbed.summary.answer.effect_words import format_factor, is_in_parentheses
 from testbed.summary.answer.group_comparison import Comparison
 from testbed.summary.notes import (
-    GAPS,
-    PARENTHESES,
+    INSIGNIFICANT_RATIOS,
+    MISSING_VALUES,
     PARTIAL_COSTS,
     ROUND_LENGTH,
     Place,
@@ -222,11 +222,11 @@ def _name_baseline(table: Table) -> str:
 def _choose_caveat_signs(table: Table, cells: Sequence[TableCell]) -> dict[str, str]:
     """Returns the sign for each subject of caveats that is no column. Gaps get "-" only if the
     cells that lack a mean are exactly the failed ones."""
-    signs = {PARENTHESES: "( )", PARTIAL_COSTS: "*"}
+    signs = {INSIGNIFICANT_RATIOS: "( )", PARTIAL_COSTS: "*"}
     measures = [measure for _, measure in _order_measures(table, [cell.row for cell in cells])]
     with_gaps = {c for c in cells if any(_explain_missing_mean(m, c.row) for m in measures)}
     if with_gaps == {*table.failed}:
-        signs[GAPS] = "-"
+        signs[MISSING_VALUES] = "-"
     return signs
 
 
@@ -252,10 +252,10 @@ def _write_caption(
     yield from _describe_workload_and_loss(table, rows)
     subjects = {subject for note in table.notes for subject in note.about}
     if ROUND_LENGTH in subjects or any(column.needs_round for column in columns):
-        yield equal_terms.describe_rounds_of_rows(rows)
+        yield measurement_checks.describe_rounds_of_rows(rows)
     if hidden := [cell.row for cell in table.failed if cell not in cells]:
         coverage = table.measures[0].shown.share(hidden[0]) if table.measures else 0
-        lowest = f"{figures.part_of(100 * coverage, 100)}%"
+        lowest = f"{figures.format_part_of_whole(100 * coverage, 100)}%"
         yield (
             f"{len(hidden):,} of the cells that are not shown had incomplete coverage, as low as "
             f"{lowest}"
@@ -267,11 +267,11 @@ def _describe_workload_and_loss(table: Table, rows: Sequence[Row]) -> Iterator[s
     further packet loss."""
     counts = [row.get("messages") or 0 for row in rows]
     if all(cell_row.is_stream(row) and not row.get("live") for row in rows) and min(counts) > 1:
-        yield f"each source sends {figures.span(counts, max(counts))} multicasts per run"
+        yield f"each source sends {figures.format_span(counts, max(counts))} multicasts per run"
     *paired, loss = text_tables.make_setting_columns(rows, excluded=table.grid.swept)
     yield from dict.fromkeys(each.note for each in paired)
     kinds = (KINDS[kind] for row in rows for kind in row.get("fault_kinds", ()))
-    if not any(kind.of_network or "drop" in kind.steps for kind in kinds):  # see `faults:`
+    if not any(kind.acts_on_packets or "drop" in kind.steps for kind in kinds):  # see `faults:`
         yield loss.note
 
 

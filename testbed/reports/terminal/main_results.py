@@ -152,7 +152,9 @@ def describe_evidence(row: Verdict) -> str:
 
 def _select_verdicts(entry: _Entry, standing: Standing) -> list[Verdict]:
     """Returns the verdicts with an entry's figures, one for each set of conditions."""
-    rows = [row for row in standing.deciding if row.part == entry.part and not row.from_model]
+    rows = [
+        row for row in standing.deciding_verdicts if row.part == entry.part and not row.from_model
+    ]
     return [
         row
         for row in wording.select_emulated(rows) or rows
@@ -197,7 +199,7 @@ def _format_mean(mean: float | None) -> str:
 def _name_status(standing: Standing, row: Verdict) -> str:
     """Returns a row's verdict. A row that stands for a numbered claim holds only if the whole
     claim holds."""
-    if standing.holds or standing.id == HIERARCHY or row.verdict not in wording.HELD:
+    if standing.holds or standing.id == HIERARCHY or row.verdict not in wording.HOLDING_VERDICTS:
         return wording.WORDS.get(row.verdict, row.verdict)
     return "open" if standing.word == claim_standing.IS_OPEN else "in part"
 

@@ -301,7 +301,7 @@ def _list_reasons(row: Verdict) -> Sequence[str]:
 def _is_informative(row: Verdict) -> bool:
     """Returns whether an experiment's table has a row for a verdict. A check that passed has none,
     and neither has a part of a claim without a figure."""
-    has_passed = row.check and row.verdict in wording.HELD
+    has_passed = row.check and row.verdict in wording.HOLDING_VERDICTS
     return row.claim == BOUND or not (has_passed or math.isnan(row.measured))
 
 

@@ -13,15 +13,15 @@ from testbed.evaluation.effects import cheapest_cell, chosen_metrics, difference
 from testbed.evaluation.rows import (
     cell_row,
     cell_summary,
-    equal_terms,
     figures,
     load_metric,
+    measurement_checks,
     percentile_entries,
     row_settings,
     run_kinds,
 )
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.cell_summary import label_sweep_rows, names
+from testbed.evaluation.rows.cell_summary import label_sweep_rows, make_row_labels
 from testbed.evaluation.rows.default_columns import choose_default_columns
 from testbed.evaluation.rows.figures import Figure
 from testbed.experiment.expect.metric_traits import PERCENTILES
@@ -86,9 +86,11 @@ def select_printed_rows(rows: Sequence[Row]) -> Sequence[Row]:
 def make_summary_columns(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     """Returns the columns of a summary table: the settings of each cell, and its mean values. If
     `rows` are a selection, `among` are all rows, which decide the names and the metrics."""
-    name_of = dict(zip(map(id, among), names(among), strict=True))
+    name_of = dict(zip(map(id, among), make_row_labels(among), strict=True))
     labels = (
-        [name_of[id(row)] for row in rows] if name_of.keys() >= {*map(id, rows)} else names(rows)
+        [name_of[id(row)] for row in rows]
+        if name_of.keys() >= {*map(id, rows)}
+        else make_row_labels(rows)
     )
     return [
         Column("protocol", labels),
@@ -158,13 +160,15 @@ def format_difference(row: differences.Difference) -> dict[str, str]:
     """Formats the numbers of one row of a comparison. If the first mean is 0, the signed difference
     is shown in place of the ratio."""
     factor = row.figure.factor
-    low, gap, high = (figures.number(factor * x) for x in (row.low, row.difference, row.high))
+    low, gap, high = (
+        figures.format_number(factor * x) for x in (row.low, row.difference, row.high)
+    )
     texts = {
-        "first": figures.number(factor * row.first, 3),
-        "second": figures.number(factor * row.second, 3),
+        "first": figures.format_number(factor * row.first, 3),
+        "second": figures.format_number(factor * row.second, 3),
         "difference": f"+{gap}" if row.difference >= 0 else gap,
         "interval": f"[{low}, {high}]" if row.tested else "",
-        "level": f"{figures.part_of(100 * row.level, 100)}%" if row.tested else "",
+        "level": f"{figures.format_part_of_whole(100 * row.level, 100)}%" if row.tested else "",
     }
     if row.first == row.second == 0:
         return texts | {"ratio": "", "ratio_interval": ""}
@@ -172,7 +176,7 @@ def format_difference(row: differences.Difference) -> dict[str, str]:
         return texts | {"ratio": texts["difference"], "ratio_interval": texts["interval"]}
     # Each number has enough digits to tell it from 1.
     ratio, low, high = (
-        figures.numbers([x, 1])[0] if math.isfinite(x) else "inf"
+        figures.format_distinct_numbers([x, 1])[0] if math.isfinite(x) else "inf"
         for x in (row.ratio, row.ratio_low, row.ratio_high)
     )
     return texts | {"ratio": ratio, "ratio_interval": f"[{low}, {high}]" if row.tested else ""}
@@ -270,9 +274,11 @@ def _format_heading(key: str) -> str:
 def make_result_columns(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     """Returns the columns with results: the number of runs, and each metric."""
     columns = [Column("runs", [format_run_count(row) for row in rows])]
-    if any(figures.stopped(row, rows) and cell_row.is_stream(row) for row in rows):
+    if any(figures.count_stopped_runs(row, rows) and cell_row.is_stream(row) for row in rows):
         # The times of a stream are those of the hosts that it reached, so they look complete.
-        columns.append(Column("runs stopped", [str(figures.stopped(row, rows)) for row in rows]))
+        columns.append(
+            Column("runs stopped", [str(figures.count_stopped_runs(row, rows)) for row in rows])
+        )
     shown = {figure.metric: figure for figure in choose_default_columns(among or rows)}
     for figure in cheapest_cell.list_bound_figures(among or rows):
         shown.setdefault(figure.metric, figure)
@@ -284,11 +290,11 @@ def make_metric_column(figure: Figure, rows: Sequence[Row], *, narrow: bool = Fa
     """Returns the column of one metric, with its notes. In a `narrow` one, a precise mean does
     not give the others more than one decimal."""
     lacks_deliveries = figure.metric in _TIMES_TO_LAST and any(
-        figures.figure("delivery_ratio").mean(row).value < 1 for row in rows
+        figures.make_figure("delivery_ratio").mean(row).value < 1 for row in rows
     )
     note = "times to the last receiver exclude missing deliveries" if lacks_deliveries else ""
     if figure.metric == "seconds_to_first_notice" and any(
-        figures.figure("noticed").mean(row).value < 1 for row in rows
+        figures.make_figure("noticed").mean(row).value < 1 for row in rows
     ):
         note = "detection times exclude missing reports"
     if figure.metric == cheapest_cell.MBIT:
@@ -309,7 +315,9 @@ def make_metric_column(figure: Figure, rows: Sequence[Row], *, narrow: bool = Fa
 def _describe_payload(metric: str, rows: Sequence[Row]) -> str:
     """Names the payload that all rows share, beside the first chosen metric that counts bytes."""
     sizes = {row.get("settings", {}).get("payload_bytes") for row in rows}
-    first = next(filter(equal_terms.is_in_bytes, chosen_metrics.list_available_metrics(rows)), None)
+    first = next(
+        filter(measurement_checks.is_in_bytes, chosen_metrics.list_available_metrics(rows)), None
+    )
     if metric != first or len(sizes) > 1 or sizes <= {None, RunSettings().payload_bytes}:
         return ""
     return f"the payload is {sizes.pop():,} bytes"
@@ -321,27 +329,29 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
     if period := run_kinds.describe_load_period(figure.metric, rows):
         column = replace(column, footnote=f"averaged {period}")
     if figure.metric in PERCENTILES:
-        column = replace(column, footnote=percentile_entries.MEANING)
-    if equal_terms.is_in_seconds(figure.metric) or figure.metric == cheapest_cell.PEAK_MBIT:
-        return replace(column, terms=equal_terms.describe_rounds_of_rows(rows), needs_round=True)
-    if figure.metric == load_metric.CROSSINGS:
-        if load_metric.has_crossings(rows):
+        column = replace(column, footnote=percentile_entries.PERCENTILE_NOTE)
+    if measurement_checks.is_in_seconds(figure.metric) or figure.metric == cheapest_cell.PEAK_MBIT:
+        return replace(
+            column, terms=measurement_checks.describe_rounds_of_rows(rows), needs_round=True
+        )
+    if figure.metric == load_metric.INTER_SUBNET_SEND_RATE:
+        if load_metric.has_inter_subnet_send_rate(rows):
             sent = f"the packets sent between subnets {cost_period.SPREADING}"
             terms = f"the core load counts {sent}"
             return replace(column, head="core load per round", terms=terms, footnote=sent)
-        meaning = load_metric.describe_crossings(rows)
+        meaning = load_metric.describe_inter_subnet_send_rate(rows)
         return replace(column, terms=f'"sent between subnets" is {meaning}', footnote=meaning)
     if period:
         terms = f"the load is averaged {period}"
-        if equal_terms.mixes_windows(figure.metric, rows):
+        if measurement_checks.mixes_averaging_periods(figure.metric, rows):
             terms += "; the two are not comparable"
         return replace(column, terms=terms)
     if figure.metric == "traffic_to_last":
         counted = f"counted {figure.counted(rows)}"
         return replace(column, terms=f"messages are {counted}", footnote=counted)
-    if not (words := equal_terms.describe_partial_costs(figure.metric, rows)):
+    if not (words := measurement_checks.describe_partial_costs(figure.metric, rows)):
         return column
-    count_ends = {equal_terms.find_count_end(figure.metric, row) for row in rows} - {""}
+    count_ends = {measurement_checks.find_count_end(figure.metric, row) for row in rows} - {""}
     if count_ends == {cost_period.LAST_DELIVERY} and any(
         cell_summary.forwards_on_receipt(row) and cell_row.has_partial_costs(row) for row in rows
     ):
@@ -351,10 +361,10 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
     mark = _PARTIAL_COST_MARK, f"counted {words.replace('received it', 'received the message')}"
     terms = f"{_PARTIAL_COST_MARK} marks a partial cost, counted {words}"
     column = replace(column, terms=terms, marks=(mark,))
-    if not equal_terms.mixes_costs(figure.metric, rows):
+    if not measurement_checks.mixes_total_and_partial_costs(figure.metric, rows):
         return replace(column, head=column.head + _PARTIAL_COST_MARK, head_mark=_PARTIAL_COST_MARK)
     marks = (
-        _PARTIAL_COST_MARK if equal_terms.describe_count_end(figure.metric, row) else ""
+        _PARTIAL_COST_MARK if measurement_checks.describe_count_end(figure.metric, row) else ""
         for row in rows
     )
     return replace(column, cells=[*map(str.__add__, column.cells, marks)])
@@ -368,7 +378,7 @@ def _format_entries(figure: Figure, rows: Sequence[Row], narrow: bool) -> list[T
 
 def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> TableEntry:
     """Formats one metric of one row: its mean and interval, or a word such as "never"."""
-    if equal_terms.is_unmeasurable(figure.metric, row):
+    if measurement_checks.is_unmeasurable(figure.metric, row):
         return TableEntry(added_load.NOT_MEASURABLE)
     estimate = figure.mean(row)
     is_spread_time = traits(figure.metric).is_infinite_if_missed
@@ -377,7 +387,7 @@ def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> TableEntry:
         return TableEntry("")
     if any(figure.metric == each.metric for each in figures.HOSTS):
         # These have no intervals, because they add up to the size.
-        return TableEntry(figures.part_of(estimate.value, row["nodes"]))
+        return TableEntry(figures.format_part_of_whole(estimate.value, row["nodes"]))
     if math.isfinite(estimate.value):
         return _format_finite_entry(figure, row, decimals)
     return _format_infinite_entry(figure, row)
@@ -390,11 +400,11 @@ def _format_finite_entry(figure: Figure, row: Row, decimals: int) -> TableEntry:
     if estimate.low <= estimate.high:
         entry |= {"low": estimate.low, "high": estimate.high}
     shown = _format_mean(entry | {"is_asymmetric": estimate.is_asymmetric}, decimals)
-    has_backlog = equal_terms.omits_backlog(figure.metric, row)
-    if has_backlog or equal_terms.is_lower_bound(figure.metric, row):
-        omits_delay = equal_terms.omits_delay(figure.metric, row)
+    has_backlog = measurement_checks.omits_queued_bytes(figure.metric, row)
+    if has_backlog or measurement_checks.is_lower_bound(figure.metric, row):
+        omits_delay = measurement_checks.omits_transmission_delay(figure.metric, row)
         sign = entry_marks.AT_LEAST if omits_delay else entry_marks.MORE_THAN
-        shown = TableEntry(sign + figures.number(estimate.value).replace(",", ""), sign=sign)
+        shown = TableEntry(sign + figures.format_number(estimate.value).replace(",", ""), sign=sign)
     lacks_runs = (
         estimate.runs < figures.count_valid_runs(row) and measures.load(figure.metric).OF == "run"
     )
@@ -411,10 +421,12 @@ def _format_infinite_entry(figure: Figure, row: Row) -> TableEntry:
     if figure.metric in censoring.STARTS and row.get("stopped_runs"):
         sign = entry_marks.NOT_YET  # the horizon is no lower bound of it
     elif is_spread_time and row.get("stopped_runs"):
-        period = row["round_s"] * figure.factor if equal_terms.is_in_seconds(figure.metric) else 1
-        sign, horizon = entry_marks.MORE_THAN, figures.horizon(row, period)
+        period = (
+            row["round_s"] * figure.factor if measurement_checks.is_in_seconds(figure.metric) else 1
+        )
+        sign, horizon = entry_marks.MORE_THAN, figures.format_horizon(row, period)
     unfinished_runs = cell_row.get_entry(row, figure.metric).get("infinite", estimate.runs)
-    died_out = figures.figure("died_out").mean(row).value
+    died_out = figures.make_figure("died_out").mean(row).value
     if figure.metric == "rounds_to_agreement" and died_out == 1:
         sign, horizon = "", ""
     if (is_spread_time and sign and died_out > 0) or (not sign and unfinished_runs < estimate.runs):
@@ -472,9 +484,9 @@ def _format_mean(cell: Mapping[str, float | None], decimals: int) -> TableEntry:
         return TableEntry("never")
     half_width = 0.0 if low is None or high is None else max(value - low, high - value)
     # A share just below 1 must not look whole.
-    share_decimals = len(figures.part_of(value, 1)) - 2 if 0.99 < value < 1 else 0
+    share_decimals = len(figures.format_part_of_whole(value, 1)) - 2 if 0.99 < value < 1 else 0
     if half_width <= EXACT * abs(value):
-        return TableEntry(figures.number(value, max(3, share_decimals)).replace(",", ""))
+        return TableEntry(figures.format_number(value, max(3, share_decimals)).replace(",", ""))
     if low is not None and high is not None and cell.get("is_asymmetric"):
         return TableEntry(_format_with_ends(value, low, high), has_interval=True)
     first_digit = -math.floor(math.log10(half_width))
@@ -492,7 +504,7 @@ def _format_with_ends(value: float, low: float, high: float) -> str:
     for number in (value, low, high):
         looks_whole = 0 < number < 1 and round(number, decimals) in (0, 1)
         text = f"{number:.{0 if number in (0, 1) else decimals}f}"
-        texts.append(figures.part_of(number, 1) if looks_whole else text)
+        texts.append(figures.format_part_of_whole(number, 1) if looks_whole else text)
     return "{} [{}, {}]".format(*texts)
 
 

@@ -53,7 +53,7 @@ def make_lines(summary: BoundSummary, max_lines: int | None) -> list[VerdictLine
         notes = [note for note in _list_notes(cell) if note not in shared_notes]
         if max_lines is None and cell.entry.get("cap"):
             factor, unit = _choose_scale(cell.entry["metric"])
-            cap = figures.number(factor * cell.entry["cap"], 3)
+            cap = figures.format_number(factor * cell.entry["cap"], 3)
             notes.insert(0, f"tested with a cap of {cap}{unit} per run")
         parts = dict.fromkeys([_describe_result(cell, advised_runs), *_list_reasons(cell), *notes])
         text = "; ".join(filter(None, parts))
@@ -91,13 +91,13 @@ def _summarize(cells: Sequence[CellVerdict], shared_notes: Sequence[str]) -> str
         entry, values = measured[0].entry, [cell.entry["measured"] for cell in measured]
         if not entry["share"]:
             factor, unit = _choose_scale(entry["metric"])
-            parts.append(figures.span([factor * value for value in values], unit=unit))
+            parts.append(figures.format_span([factor * value for value in values], unit=unit))
         elif _is_about_event(entry):
             percentages = [100 * _count_events(c.entry) / c.entry["runs"] for c in measured]
-            parts.append(f"happened in {figures.span(percentages, 100, '%')} of the runs")
+            parts.append(f"happened in {figures.format_span(percentages, 100, '%')} of the runs")
         else:
             percentages = [100 * value for value in values]
-            parts.append(f"met by {figures.span(percentages, 100, '%')} of the runs")
+            parts.append(f"met by {figures.format_span(percentages, 100, '%')} of the runs")
     warnings = dict.fromkeys(text for c in cells for text in (*_list_reasons(c), *_list_notes(c)))
     distinct = [text for text in warnings if text not in shared_notes]
     if len(distinct) > 1:
@@ -126,7 +126,7 @@ def _describe_result(cell: CellVerdict, advised_runs: int) -> str:
     if "limit" not in cell.entry:
         return figure
     factor, unit = _choose_scale(cell.entry["metric"])
-    limit = f"limit {figures.number(factor * cell.entry['limit'], 4)}{unit}"
+    limit = f"limit {figures.format_number(factor * cell.entry['limit'], 4)}{unit}"
     if not figure:
         return limit
     if cell.entry["share"]:
@@ -142,7 +142,7 @@ def _describe_figure(cell: CellVerdict, advised_runs: int) -> str:
         return wording.format_measurement(verdict) if verdict and has_figure else ""
     if entry.get("measured") is None:
         return ""
-    if verdict and verdict.refutation and entry["metric"] in figures.BUSIEST.values():
+    if verdict and verdict.refutation and entry["metric"] in figures.BUSIEST_LOAD_METRICS.values():
         return verdict.refutation  # it names the link or router
     if not entry["share"]:
         return _describe_mean(cell, cell.row)
@@ -172,15 +172,15 @@ def _describe_mean(cell: CellVerdict, row: Row) -> str:
     """Returns the mean with the table's interval, in the unit of the claim."""
     metric, value = cell.entry["metric"], cell.entry["measured"]
     factor, unit = _choose_scale(metric)
-    mean = replace(figures.figure(metric), factor=1.0).mean(row)
+    mean = replace(figures.make_figure(metric), factor=1.0).mean(row)
     if not (math.isclose(mean.value, value, rel_tol=1e-6) and mean.low <= mean.high):
-        return f"{figures.number(factor * value, 3)}{unit}"
+        return f"{figures.format_number(factor * value, 3)}{unit}"
     ends = {"mean": mean.value, "low": mean.low, "high": mean.high}
     scaled: dict[str, float | None] = {name: factor * end for name, end in ends.items()}
     scaled["is_asymmetric"] = mean.is_asymmetric
     number, space, interval = text_tables.format_mean(scaled, decimals=1).partition(" ")
     if unit == "%" and value < 1 and number in ("100", "100.0"):  # some deliveries are missing
-        number = figures.part_of(factor * value, 100)
+        number = figures.format_part_of_whole(factor * value, 100)
     text = f"{number}{unit}{space}{interval}"
     if "claim" not in cell.entry:
         return text
@@ -206,7 +206,7 @@ def _is_about_event(entry: Mapping[str, Any]) -> bool:
 
 
 def _limits_event(entry: Mapping[str, Any]) -> bool:
-    return Bound(**entry["claim"]).keeps(0)
+    return Bound(**entry["claim"]).is_met_by(0)
 
 
 def _count_events(entry: Mapping[str, Any]) -> int:

@@ -16,7 +16,7 @@ from testbed.reports.terminal.main_results import describe_evidence, describe_ne
 from testbed.spelling import MAX_NAMED
 from testbed.summary.verdicts import standing_lines, wording
 from testbed.verdicts import claim_evidence, claim_standing, relation
-from testbed.verdicts.claim import ALL
+from testbed.verdicts.claim import WHOLE_CLAIM
 from testbed.verdicts.claim_standing import Standing
 from testbed.verdicts.verdict import REFUTED, Verdict
 
@@ -73,7 +73,7 @@ def list_every_claim(verdicts: Sequence[Verdict]) -> list[ScreenLine]:
         *_describe_failed_claims(failed),
         *_describe_unjudged_findings(standings),
         *(() if is_short else _list_untested_claims(standings)),
-        *_describe_relations([each for each in standings if each.deciding]),
+        *_describe_relations([each for each in standings if each.deciding_verdicts]),
     ]
 
 
@@ -139,7 +139,7 @@ def describe_judged_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
     """Yields a line for each claim that an experiment's runs have judged, followed by its
     reasons."""
     for standing in registry.standings(verdicts):
-        shows_growth = not standing.one_size and any(row.shown for row in standing.rows)
+        shows_growth = not standing.needs_more_sizes and any(row.shown for row in standing.rows)
         if (
             standing.held
             or standing.failed
@@ -164,7 +164,7 @@ def describe_unmet_assumptions(verdicts: Sequence[Verdict]) -> Iterator[str]:
     unmet: dict[str, list[Verdict]] = {}
     judged = set()
     for standing in registry.standings(verdicts):
-        if standing.deciding:
+        if standing.deciding_verdicts:
             judged.add(standing.id)
         outside = [row for row in standing.rows if row.assumption]
         others = [row for row in outside if not claim_standing.lacks_sizes(standing.claim, row)]
@@ -174,7 +174,7 @@ def describe_unmet_assumptions(verdicts: Sequence[Verdict]) -> Iterator[str]:
         names = []
         for claim in dict.fromkeys(row.claim for row in rows):
             parts = dict.fromkeys(row.part for row in rows if row.claim == claim)
-            some = "from these runs" if ALL in parts else f"({', '.join(parts)})"
+            some = "from these runs" if WHOLE_CLAIM in parts else f"({', '.join(parts)})"
             names.append(f"{claim} {some}" if claim in judged else claim)
         first = rows[0]
         verb = "it assumes" if len(names) == 1 else "they assume"
@@ -191,7 +191,7 @@ def select_shown_verdicts(standing: Standing) -> list[Verdict]:
         return on_hosts
     of_code = [row for row in standing.held if not row.from_model]
     of_model = [row for row in standing.held if row.from_model]
-    if standing.holds or standing.one_size:
+    if standing.holds or standing.needs_more_sizes:
         return of_code or of_model
     return next(
         (rows for rows in (of_code, of_model) if _summarize_parts(standing, rows)),
@@ -309,7 +309,7 @@ def _describe_partly_judged_claims(
         yield ScreenLine(_IN_PART, "bold")
     for each in of_code:
         texts = [*standing_lines.describe_partial_results(each)]
-        if each.one_size:
+        if each.needs_more_sizes:
             texts.append(standing_lines.ONE_SIZE)
         yield ScreenLine(
             _prefix_claim_id(
@@ -375,7 +375,7 @@ def _list_findings(standing: Standing) -> list[str]:
             standing, [row for row in standing.rows if not row.from_model]
         ),
         *standing_lines.describe_other_constants(standing),
-        *([standing_lines.ONE_SIZE] if standing.one_size else []),
+        *([standing_lines.ONE_SIZE] if standing.needs_more_sizes else []),
     ]
 
 

@@ -10,7 +10,7 @@ import pandas as pd
 from testbed.records.fidelity import health
 from testbed.runner.emulation.load_control import ATTEMPTS
 
-PART_S = 5.0
+LOAD_INTERVAL_S = 5.0
 """A saturated cell, in which all hosts gossip continuously, is measured in parts of about this many
 seconds. If the machine was busy for a moment, only one part is repeated."""
 

@@ -7,7 +7,7 @@ The *core* consists of the routers that connect the subnets. Its load is recorde
 
 A `Replicate` is the record of one run. Its `order` is the start command for the agents, in which
 `run` is the run's number. Its `reasons` say why the run is void. A *session* is a running network
-with its agents. `session.skipping` is set only in virtual time.
+with its agents. `session.virtual_time_fleet` is set only in virtual time.
 """
 
 import math
@@ -83,7 +83,7 @@ class LoadMeter:
     def _schedule_reading(self, after_ns: int) -> None:
         assert self._series_run is not None
         start_ns, round_s = self._series_run.start_ns, self._series_run.order.round_s
-        ahead_ns = 0 if self._session.skipping else _READ_AHEAD_NS
+        ahead_ns = 0 if self._session.virtual_time_fleet else _READ_AHEAD_NS
         next_ns = load_series.find_next_reading_ns(after_ns + ahead_ns - start_ns, round_s)
         self.due_ns = start_ns + next_ns - ahead_ns
 
@@ -95,7 +95,7 @@ class LoadMeter:
             return
         began_ns = time.thread_time_ns()
         self._series.append(self._sum_core(self.read(all_routers=False)))
-        if not self._session.skipping:
+        if not self._session.virtual_time_fleet:
             self._reading_cpu_ns = time.thread_time_ns() - began_ns
         self._schedule_reading(now_ns + (1 + _PAUSE_FACTOR) * self._reading_cpu_ns)
 
@@ -116,7 +116,7 @@ class LoadMeter:
             # Agents send only during their run. Its last interval gets the packets that were
             # still in flight at its end.
             last_ns = run.stop_ns - run.start_ns
-            if self._session.skipping or not run.order.warm_up_s:
+            if self._session.virtual_time_fleet or not run.order.warm_up_s:
                 first_ns = 0
         readings = [load_series.sum_counts(first_ns, self._select_core_counts(before, counter_key))]
         for time_ns, loads_by_key in self._series:
@@ -140,7 +140,7 @@ class LoadMeter:
                 counts_by_run = {_ANY_RUN: session.counters.read(router)}
             else:
                 time_ns, counts_by_run = session.run_counters.read(router)
-            snapshot.times_ns[router] = session.now_ns() if session.skipping else time_ns
+            snapshot.times_ns[router] = session.now_ns() if session.virtual_time_fleet else time_ns
             for run, counts in counts_by_run.items():
                 snapshot.counts.setdefault(run, []).extend(counts)
         return snapshot
@@ -233,12 +233,14 @@ class LoadMeter:
 
     def _subtract_readings(
         self, before: Snapshot, after: Snapshot, counter_key: int, cell: Cell
-    ) -> loads.Amounts:
+    ) -> loads.TrafficCounts:
         """Returns the packets and bytes that were counted between two readings."""
         # `data_types` are the message types that carry a payload.
         graph, data_types = self._session.graph, loads.data_types(cell)
         old, new = (
-            loads.sum_amounts(graph, reading.counts.get(counter_key, ()), data_types, with_own=True)
+            loads.sum_traffic_counts(
+                graph, reading.counts.get(counter_key, ()), data_types, with_own=True
+            )
             for reading in (before, after)
         )
         return new - old

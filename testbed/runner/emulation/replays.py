@@ -16,7 +16,10 @@ import pandas as pd
 
 from agents import registry
 from agents.large_messages import MAX_SMALL
-from testbed.analysis.queries.conditions import EFFORT, WINDOW
+from testbed.analysis.queries.conditions import (
+    MEASUREMENT_EFFORT_SETTINGS,
+    OBSERVATION_TIME_SETTINGS,
+)
 from testbed.claims.studies import twins
 from testbed.experiment import Cell
 from testbed.experiment.plan.replicates import Replicate
@@ -28,8 +31,8 @@ from topologies.links import impairment_effects
 MAX_REPLAYS_PER_CELL = 40
 """The maximum number of runs that are replayed for each cell."""
 _SUPPORTED_SETTINGS = (
-    *EFFORT,
-    *WINDOW,
+    *MEASUREMENT_EFFORT_SETTINGS,
+    *OBSERVATION_TIME_SETTINGS,
     "round_s",
     "concurrent",
     "interval_s",
@@ -39,8 +42,8 @@ _SUPPORTED_SETTINGS = (
     "clock",
 )
 """The settings of `[run]` that a replay reproduces, or that do not change the course of a run. The
-`EFFORT` settings say how much is measured, and the `WINDOW` settings say how long a run is
-observed."""
+`MEASUREMENT_EFFORT_SETTINGS` say how much is measured, and the `OBSERVATION_TIME_SETTINGS` say how
+long a run is observed."""
 
 
 def add_replay_columns(

@@ -25,7 +25,7 @@ from math import ceil
 import pandas as pd
 
 from testbed.emulator.hosts.session import Session
-from testbed.emulator.hosts.skipping_fleet import OVERTAKEN
+from testbed.emulator.hosts.skipping_fleet import DELIVERED_TOO_LATE
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan import saturation, virtual_time
 from testbed.experiment.plan.link_state import find_fixed_concurrency
@@ -34,15 +34,15 @@ from testbed.progress import Progress
 from testbed.records.fidelity import health
 from testbed.runner.emulation import ignored_limits
 from testbed.runner.emulation.duration import estimate_planned_s, estimate_runs_s
-from testbed.runner.emulation.late_runs import PART_S, needs_repeat, select_disturbed
+from testbed.runner.emulation.late_runs import LOAD_INTERVAL_S, needs_repeat, select_disturbed
 from testbed.runner.emulation.load_control import ATTEMPTS, LoadController
 from testbed.runner.emulation.tables import EmulationTables
 from testbed.runner.emulation.workloads import Workloads
 
 PART_ROUNDS = 5
 """The runs of a saturated cell, in which all hosts gossip from the start, are divided into parts
-that are repeated separately. If the load is constant over time, the parts last about `PART_S`
-seconds or about this many rounds, whichever is longer."""
+that are repeated separately. If the load is constant over time, the parts last about
+`LOAD_INTERVAL_S` seconds or about this many rounds, whichever is longer."""
 
 MAX_REPEATED_PROGRAM_S = 30.0
 """The longest duration of an external program's cell that is still repeated when it is late. A
@@ -96,19 +96,19 @@ class Retries:
         arrived after it had been counted as lost. The checkpoint of the previous cell has already
         started a new count of losses."""
         session = self._session
-        # `skipping` controls virtual time. Its failure is `OVERTAKEN` if the clock advanced past
+        # The fleet's failure is `DELIVERED_TOO_LATE` if the clock advanced past
         # the arrival time of a datagram that the kernel had not delivered yet.
-        assert session.skipping is not None
+        assert session.virtual_time_fleet is not None
         for attempt in range(ATTEMPTS):
             first_index = len(self._tables.replicates)
-            session.skipping.failure = None
+            session.virtual_time_fleet.failure = None
             self._workloads.run_whole_cell(cell)
             session.wait_until_idle()  # lets any delayed datagram arrive
             replicates = self._tables.replicates[first_index:]
-            has_delayed_datagram = session.skip_failure == OVERTAKEN
+            has_delayed_datagram = session.skip_failure == DELIVERED_TOO_LATE
             if has_delayed_datagram:
                 for replicate in replicates:
-                    replicate.reasons = [OVERTAKEN]
+                    replicate.reasons = [DELIVERED_TOO_LATE]
             runs = {replicate.order.run for replicate in replicates}
             events = self._tables.read_events(session.trace, self._boot)
             if not has_delayed_datagram or attempt + 1 == ATTEMPTS:
@@ -149,7 +149,7 @@ class Retries:
             if is_steady and cell.run.repeats == saturation.AUTO_REPEATS:  # runs may be shorter
                 if concurrent_runs > min_runs:
                     runs = min(concurrent_runs, rounds_left)
-                parts_left = ceil(rounds_left / runs / max(PART_S / round_s, PART_ROUNDS))
+                parts_left = ceil(rounds_left / runs / max(LOAD_INTERVAL_S / round_s, PART_ROUNDS))
                 run_rounds = min(max_run_rounds, ceil(rounds_left / runs / parts_left))
             part = saturation.set_run_plan(cell, runs, run_rounds)
             # Each part has its own warm-up, so it may take longer than planned.

@@ -36,8 +36,8 @@ class VirtualTimeRun:
         meter: LoadMeter,
         progress: Progress,
     ) -> None:
-        assert session.skipping is not None
-        self._session, self._clock = session, session.skipping
+        assert session.virtual_time_fleet is not None
+        self._session, self._clock = session, session.virtual_time_fleet
         self._replicate = replicate
         self._fault_injector = fault_injector
         self._meter = meter
@@ -183,7 +183,7 @@ class VirtualTimeRun:
         """Records the nodes that have received the multicast or finished the stream, and the
         failures of agents. Updates the progress display."""
         session, replicate = self._session, self._replicate
-        infected, settled = session.infections(0), session.settlements(0)
+        infected, settled = session.infections(0), session.take_settled_nodes(0)
         reports = settled if self._is_stream else infected
         nodes = {node for run, node in reports if run == replicate.order.run}
         if nodes:

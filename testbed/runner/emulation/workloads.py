@@ -30,7 +30,7 @@ from testbed.experiment.plan.link_state import find_fixed_concurrency
 from testbed.experiment.plan.replicates import Replicate, compute_concurrency, replicates
 from testbed.experiment.plan.virtual_time import uses_skip_clock
 from testbed.experiment.programs import catalog
-from testbed.experiment.programs.catalog import SECOND
+from testbed.experiment.programs.catalog import DEFAULT_PERIOD_S
 from testbed.progress import Progress
 from testbed.records import loads
 from testbed.records.fidelity import health
@@ -339,7 +339,7 @@ class Workloads:
         an agent voids and ends all runs. Otherwise the agent might fail again at the same virtual
         instant, and the clock would never advance."""
         session = self._session
-        if session.skipping is None:
+        if session.virtual_time_fleet is None:
             session.wait_until(until_ns / 1e9)
             return
         while True:
@@ -374,7 +374,7 @@ class Workloads:
             # with the faults, but its multicasts are, so their interval counts as well.
             fault_time_scale_s = max(round_s, cell.run.interval_s) if program else round_s
             if program and not cell.run.messages:
-                fault_time_scale_s = max(round_s, SECOND)
+                fault_time_scale_s = max(round_s, DEFAULT_PERIOD_S)
             fault_injector = FaultInjector(
                 self._session, cell.faults, batch.timeline, round_s, fault_time_scale_s
             )
@@ -424,7 +424,9 @@ class Workloads:
                     timeout_s, POLL_TIMEOUT_S
                 )  # agents do not report that a run is quiet
             timeout_s = min(timeout_s, fault_injector.next_s - fault_injector.seconds())
-            settlements = self._session.settlements(timeout_s=min(max(timeout_s, 0.001), 0.5))
+            settlements = self._session.take_settled_nodes(
+                timeout_s=min(max(timeout_s, 0.001), 0.5)
+            )
             fault_injector.advance()
             self._meter.read_if_due(fault_injector.next_s - fault_injector.seconds())
             self._show_core_load()
@@ -477,7 +479,7 @@ class Workloads:
         """Starts runs on all agents, and adds their records to the tables."""
         start_ns = self._session.start([replicate.order for replicate in replicates])
         for replicate in replicates:
-            replicate.start_ns = start_ns + replicate.order.first_ns
+            replicate.start_ns = start_ns + replicate.order.first_multicast_ns
         self._tables.replicates += replicates
 
     def _record_faults(self, cell: Cell, batch: Batch, fault_injector: FaultInjector) -> None:

@@ -81,7 +81,9 @@ def _run_with_watchdog(simulation: EventSimulation) -> None:
                 simulation.run()
         except Hung as error:
             raise UsageError(describe_hang(error, *own)) from None
-    if printed := "".join(simulation.checkpoints.joined("printed"))[: captured_output.MOST]:
+    if printed := "".join(simulation.checkpoints.joined("printed"))[
+        : captured_output.MAX_CHARACTERS
+    ]:
         simulation.checkpoints.add_file(f"logs/{captured_output.NAME}", printed.encode())
 
 
@@ -154,4 +156,4 @@ def run(
             processes=machine.count_processors(),
         )
     progress.note("evaluating claims and drawing plots" if plots else "evaluating claims")
-    return finish.conclude(final, engine, draw_plots=plots, on_summary=on_summary)
+    return finish.evaluate_and_plot(final, engine, draw_plots=plots, on_summary=on_summary)

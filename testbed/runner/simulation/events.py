@@ -90,7 +90,7 @@ class EventSimulation(Workloads):
         self.seed = seed
         self.thin = thin
         self._processes = processes
-        self._log = captured_output.Log(captured_output.MOST)
+        self._log = captured_output.Log(captured_output.MAX_CHARACTERS)
         """What protocols have printed since the last part, if the caller directs it here."""
         self._done = self.checkpoints.last("run", 0)
         self._networks: dict[str, tuple[int, Network]] = {}

@@ -175,7 +175,7 @@ def _simulate_runs(cell: Cell, engine: str, seed: int, numbers: count[int]) -> p
             "faulty": [[] for _ in range(repeats)],
             "voided": False,
             "reasons": "",
-            **dict.fromkeys(health.GATES, 0.0),
+            **dict.fromkeys(health.LATENESS_CHECKS, 0.0),
         }
     )
     measured = draw(cell, seed)

@@ -158,7 +158,7 @@ class Workloads(RunTableBuffer):
     def _run_streams(self, network: Network, planned: PlannedBatch) -> None:
         cell, together = planned.cell, planned.shared
         runs = together.replicates
-        start_ns = runs[0].order.first_ns
+        start_ns = runs[0].order.first_multicast_ns
         if cell.faults:
             self.timelines.append(together.facts())
         for replicate in runs:
@@ -309,6 +309,6 @@ def _accumulate_core_counts(
     return samples
 
 
-def _sum_by_place(traffic: Traffic, graph: Graph, cell: Cell) -> loads.Amounts:
+def _sum_by_place(traffic: Traffic, graph: Graph, cell: Cell) -> loads.TrafficCounts:
     with_own = not graph.cores or bool(graph.detour_routers)
     return traffic.amounts(graph, loads.data_types(cell), with_own=with_own)

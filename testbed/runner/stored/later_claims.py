@@ -16,7 +16,7 @@ from typing import Any
 from agents import registry
 from agents.options import OptionError
 from testbed import spelling
-from testbed.analysis.metrics.registry import restate, traits
+from testbed.analysis.metrics.registry import replace_manifest_entries, traits
 from testbed.analysis.queries.cell_conditions import read_conditions
 from testbed.analysis.queries.conditions import Conditions
 from testbed.errors import UsageError
@@ -128,7 +128,9 @@ def _replace_claims(tables: RunTables, experiment: Experiment, texts: Sequence[s
         stored = stored | {"cells": [*entries.values()]}
         tables = replace(tables, manifest={**tables.manifest, "experiment": stored})
     stored = stored | {"expect": [*map(to_fields, experiment.expect)]}
-    return restate(tables, experiment=stored, later_claims=[*texts], obstacles=obstacles)
+    return replace_manifest_entries(
+        tables, experiment=stored, later_claims=[*texts], obstacles=obstacles
+    )
 
 
 def _find_missing_timers(

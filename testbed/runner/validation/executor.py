@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 from agents.seeds import derive_seed
 from testbed import claims as claim_registry
 from testbed import machine
-from testbed.analysis.queries.same_records import TWINS_SKIP
+from testbed.analysis.queries.same_records import VIRTUAL_TIME_TWIN_EXPERIMENT
 from testbed.evaluation.rows import cell_summary
 from testbed.experiment.plan import virtual_time
 from testbed.progress import Progress
@@ -187,7 +187,7 @@ class PlanExecutor:
         max_workers = SMALL_EXPERIMENTS_PER_CORE * machine.count_processors()
         self.progress.note(f"{len(steps)} small experiments in parallel")
         with Workers[str](lambda name: self._emulate_step_in_lab(named[name], Progress())) as pool:
-            for result in pool.work_off(deque(named), lambda: max_workers):
+            for result in pool.run_tasks(deque(named), lambda: max_workers):
                 if _was_late(result.value):
                     late[result.task] = result.value
                 else:
@@ -202,7 +202,7 @@ class PlanExecutor:
             return Job(step.experiment, self._derive_seed(step), tuple(sys.argv))
 
         with Cluster[Step](cluster, make_job, lambda _, path: path, self.folder) as pool:
-            for result in pool.work_off(deque(steps), lambda: cluster.slots):
+            for result in pool.run_tasks(deque(steps), lambda: cluster.slots):
                 self.resume_log.add(result.task.name, result.value)
                 self.progress.advance(result.task.expected_s)
 
@@ -323,10 +323,13 @@ class PlanExecutor:
             self._collect_queued_steps(unfinished)
 
     def _simulate_step(self, step: Step, progress: Progress) -> Path:
-        # The experiment `TWINS_SKIP` checks that emulation in virtual time and simulation record
-        # the same events. Only it reuses the seeds of the emulated runs. It also keeps its events,
-        # whereas a `thin` step stores only metrics.
-        compares_records, seed = step.experiment.name == TWINS_SKIP, self._derive_seed(step)
+        # The experiment `VIRTUAL_TIME_TWIN_EXPERIMENT` checks that emulation in virtual time and
+        # simulation record the same events. Only it reuses the seeds of the emulated runs. It also
+        # keeps its events, whereas a `thin` step stores only metrics.
+        compares_records, seed = (
+            step.experiment.name == VIRTUAL_TIME_TWIN_EXPERIMENT,
+            self._derive_seed(step),
+        )
         return simulation.simulate(
             step.experiment,
             seed=seed if compares_records else derive_seed(seed, "simulated"),

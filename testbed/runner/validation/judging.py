@@ -108,7 +108,7 @@ class Family:
         The first `from_runs` of them come from runs, and the others from model samples."""
         self.rerun, self.resample = {}, set()
         standings = registry.standings([*self.rows.values()])
-        deciding = {id(row) for standing in standings for row in standing.deciding}
+        deciding = {id(row) for standing in standings for row in standing.deciding_verdicts}
         blocked = {finding.claim for finding in findings.values() if finding.blocks}
         failed = _find_claims_with_failed_check(self.rows.values())
         for place, (key, finding) in enumerate(findings.items()):

@@ -11,7 +11,7 @@ from functools import partial
 
 from agents.options import suggest_names
 from testbed import experiment, spelling
-from testbed.analysis.queries.same_records import TWINS_SKIP
+from testbed.analysis.queries.same_records import VIRTUAL_TIME_TWIN_EXPERIMENT
 from testbed.claims.limits import cases
 from testbed.claims.rules import three_levels
 from testbed.errors import Notice, PluginWarning, UsageError
@@ -97,7 +97,7 @@ class ExperimentLoader:
                     raise
                 self._leave_out(name, error)
                 continue
-            if name == TWINS_SKIP and not clocks.is_comparable(loaded):
+            if name == VIRTUAL_TIME_TWIN_EXPERIMENT and not clocks.is_comparable(loaded):
                 continue
             try:
                 yield name, loaded if self.has_program else experiment.installed(loaded)
@@ -107,7 +107,8 @@ class ExperimentLoader:
     def load_simulated(self) -> Iterator[Experiment]:
         """Yields the experiments that are only simulated."""
         for name in self._simulated:
-            if name == TWINS_SKIP:  # there are no records of hosts to compare it with
+            # There are no records of hosts to compare it with.
+            if name == VIRTUAL_TIME_TWIN_EXPERIMENT:
                 continue
             try:
                 yield simulation.without_programs(self._load_with_enough_sizes(name))

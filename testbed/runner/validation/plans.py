@@ -15,7 +15,7 @@ from typing import Any
 
 from testbed import claims as claim_registry
 from testbed import spelling
-from testbed.analysis.queries.same_records import TWINS_SKIP
+from testbed.analysis.queries.same_records import VIRTUAL_TIME_TWIN_EXPERIMENT
 from testbed.analysis.stats.alpha_spending import (
     DOUBLING,
     DOUBLING_ONCE,
@@ -35,7 +35,7 @@ from testbed.runner.validation import clocks, extension, resumption
 from testbed.runner.validation.loading import ExperimentLoader
 from testbed.verdicts import larger_sizes
 from testbed.verdicts.claim import Claim
-from testbed.verdicts.selection import LEAST_RUNS
+from testbed.verdicts.selection import MIN_RUNS_PER_CELL
 from testbed.verdicts.verdict import ALPHA
 
 ONCE = (1.0,)
@@ -131,7 +131,7 @@ class Plan:
     def clock(self) -> str:
         """The clock of the runs on hosts: "real", "skip" or "real and skip". Experiments that only
         cross-check the clocks or the simulator do not count."""
-        checks = real_time.EXPERIMENT, TWINS_SKIP
+        checks = real_time.EXPERIMENT, VIRTUAL_TIME_TWIN_EXPERIMENT
         hosts = (s for s in self.steps if not s.simulated and s.experiment.name not in checks)
         return " and ".join(sorted({"skip" if s.skips else "real" for s in hosts})) or "real"
 
@@ -285,7 +285,7 @@ def _choose_clocks(loader: ExperimentLoader, steps: list[Step]) -> tuple[list[St
     free = [
         name
         for name in loader.on_hosts
-        if clocks.may_skip(name, loader.variant_of[name]) and name != TWINS_SKIP
+        if clocks.may_skip(name, loader.variant_of[name]) and name != VIRTUAL_TIME_TWIN_EXPERIMENT
     ]
     if not (any("clock" in loader.documents[name].run for name in free) or has_chosen):
         obstacle = clocks.find_skipping_obstacle(
@@ -299,7 +299,8 @@ def _choose_clocks(loader: ExperimentLoader, steps: list[Step]) -> tuple[list[St
         ]
     # A default validation that chooses its own clocks measures all times in real time anyway.
     if loader.variant == "quick" or has_chosen:
-        unchecked = (TWINS_SKIP, *remedies.EXPERIMENTS)  # these must not reopen a verdict
+        # These must not reopen a verdict.
+        unchecked = (VIRTUAL_TIME_TWIN_EXPERIMENT, *remedies.EXPERIMENTS)
         checked = [s.experiment for s in steps if not s.look and s.experiment.name not in unchecked]
         if copies := clocks.make_real_time_check(checked):
             steps = [*steps, Step(copies)]
@@ -393,7 +394,7 @@ def _select_runs_of_look(loaded: Experiment, looks: Sequence[float], place: int)
         return loaded
 
     def count_runs_until(total: int, look: int) -> int:
-        return max(round(total * looks[look]), min(total, LEAST_RUNS)) if look >= 0 else 0
+        return max(round(total * looks[look]), min(total, MIN_RUNS_PER_CELL)) if look >= 0 else 0
 
     cells = []
     for cell in loaded.cells:

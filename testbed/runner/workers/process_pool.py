@@ -69,7 +69,7 @@ class Pool[Task](ABC):
     def collect_results(self) -> Iterator[TaskResult[Task]]:
         """Waits until a task ends, and yields the results of all that have ended."""
 
-    def work_off(
+    def run_tasks(
         self, waiting: deque[Task], at_once: Callable[[], int]
     ) -> Iterator[TaskResult[Task]]:
         """Starts the `waiting` tasks, at most `at_once()` together, and yields the results.

@@ -207,7 +207,7 @@ class SimulatedFaultInjector:
         self._simulation.restart(node)
 
     def _can_reach(self, sender: NodeId, receiver: NodeId) -> bool:
-        return not self.state.parted(sender, receiver) and self._escapes_loss(receiver)
+        return not self.state.are_disconnected(sender, receiver) and self._escapes_loss(receiver)
 
     def _escapes_loss(self, location: NodeId | str) -> bool:
         """Draws whether a datagram to a node, or at a router, escapes the loss of all active

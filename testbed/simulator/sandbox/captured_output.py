@@ -6,7 +6,7 @@ from contextlib import contextmanager, redirect_stdout
 
 NAME = "printed.txt"
 """Its file in the folder `logs` of a run directory."""
-MOST = 1_000_000
+MAX_CHARACTERS = 1_000_000
 """The letters that are kept."""
 
 
@@ -28,7 +28,7 @@ class Log(io.TextIOBase):
 
 
 @contextmanager
-def capture_output(most: int = MOST) -> Iterator[Log]:
+def capture_output(most: int = MAX_CHARACTERS) -> Iterator[Log]:
     """Redirects standard output to a `Log`, which keeps its first `most` characters."""
     log = Log(most)
     with redirect_stdout(log):

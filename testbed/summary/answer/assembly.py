@@ -48,7 +48,9 @@ def make_answer(
             _add_table(answer, evaluation.comparisons[kind], bounds)
         elif any(map(count_valid_runs, kind_rows)):
             answer.statements.append(_NO_MULTICAST)
-            faults = remark_lines.describe_faults(kind_rows, figures.of(kind_rows), swept)
+            faults = remark_lines.describe_faults(
+                kind_rows, figures.choose_summary_figures(kind_rows), swept
+            )
             answer.caveats += faults
             answer.footnotes += faults
         else:

@@ -4,8 +4,8 @@ A *row* has the summary statistics of one cell. A *measure* is a metric that has
 `lines` are its comparisons between cells, with one *effect* per measure. Its `failed` cells missed
 hosts, its `grid` names the cells by their settings, and `swept` lists the settings that a sweep
 varied. `shown` has the main metrics of the table. Its `topic` says what the runs measure, such as a
-`SINGLE` multicast, a `STREAM` of multicasts, or the agreement of `REPLICAS`. `shown.share(row)` is
-the fraction of success, such as the fraction of hosts reached.
+`SINGLE_MULTICAST`, a `STREAM` of multicasts, or the agreement of `REPLICATED_DATA`.
+`shown.share(row)` is the fraction of success, such as the fraction of hosts reached.
 """
 
 from collections.abc import Iterator, Sequence
@@ -56,7 +56,7 @@ def choose_cells_to_describe(table: Table) -> list[TableCell]:
     if len(cells) > 2 or any(line.effects[0].cells for line in table.lines):
         return []
     rows = [cell.row for cell in (*cells, *table.failed[:2])]
-    if comparability.faults_distort(rows, table.shown):
+    if comparability.is_distorted_by_faults(rows, table.shown):
         return []
     stated = {cell for line in table.main_lines for cell in line.effects[0].shown}
     # A failure detector always gets a sentence. Nothing else says that it did not report a paused
@@ -75,7 +75,7 @@ def _describe_cell(table: Table, cell: TableCell, *, with_costs: bool = True) ->
 
 def _describe_protocols_and_sizes(table: Table) -> str:
     protocols = join_or_count([*dict.fromkeys(r["protocol"] for r in table.rows)], "protocols")
-    sizes = figures.span([row["nodes"] for row in table.rows])
+    sizes = figures.format_span([row["nodes"] for row in table.rows])
     result = result_words.describe_uncompared(table.rows, table.shown)
     return f"{protocols} ran with {sizes} hosts{result}"
 
@@ -120,11 +120,13 @@ def _describe_failures(table: Table, *, with_costs: bool) -> Iterator[Note]:
     worst, *others = table.failed
     yield Note(_describe_cell(table, worst, with_costs=with_costs))
     if others:
-        fractions = figures.span([100 * table.shown.share(cell.row) for cell in others], 100, "%")
+        fractions = figures.format_span(
+            [100 * table.shown.share(cell.row) for cell in others], 100, "%"
+        )
         hosts = compared_measures.name_counted_hosts([cell.row for cell in others])
-        if table.shown.topic is figures.REPLICAS:
+        if table.shown.topic is figures.REPLICATED_DATA:
             fractions += " of the replicas"
-        elif table.shown.topic is figures.SINGLE and hosts != compared_measures.ALL_HOSTS:
+        elif table.shown.topic is figures.SINGLE_MULTICAST and hosts != compared_measures.ALL_HOSTS:
             fractions += f" of the {hosts}"
         subject = name_cells(table, others, f"{len(others)} more cells")
         yield Note(f"{subject} also had incomplete coverage ({fractions})")

@@ -92,13 +92,17 @@ def format_factor(line: CellComparison, index: int, *, interval: bool = False) -
     if not last:
         return LOWER if is_significant else f"({LOWER})"
     ratio = last / first
-    text = figures.numbers([ratio, 1])[0] if is_significant else figures.number(ratio)
+    text = (
+        figures.format_distinct_numbers([ratio, 1])[0]
+        if is_significant
+        else figures.format_number(ratio)
+    )
     if len(text.lstrip("0.")) == 1:  # two digits, even if the second is a zero
         text += "0" if "." in text else ".0"
     text = f"×{text}" if is_significant else f"(×{text})"
     if interval and not math.isnan(effect.interval[0]):
         low, high = effect.interval
-        ends = figures.numbers([low, min(high, 1e9), 1])
+        ends = figures.format_distinct_numbers([low, min(high, 1e9), 1])
         text += f" [{ends[0]}, {ends[1] if math.isfinite(high) else '∞'}]"
     return text
 
@@ -137,9 +141,9 @@ def describe_comparison(line: CellComparison) -> str:
 def _format_means(line: CellComparison, effect: MeasureEffect, against: str, *, unit: bool) -> str:
     """Returns the compared means as text. `against` separates those of two protocols, and `unit`
     appends the unit."""
-    # If the effect covers only part of the range, `with_ends` also has the range's first and last
-    # cell.
-    rows, separator = [cell.row for cell in effect.with_ends or effect.shown], " to "
+    # If the effect covers only part of the range, `cells_with_endpoints` also has the range's first
+    # and last cell.
+    rows, separator = [cell.row for cell in effect.cells_with_endpoints or effect.shown], " to "
     if not rows:
         return ""
     if line.axis == BY_PROTOCOL:
@@ -185,7 +189,7 @@ def _describe_change(effect: MeasureEffect, *, between_protocols: bool) -> str:
         return {SAME: same, NOT_SIGNIFICANT: "unclear", UNTESTED: NO_TEST}[effect.result]
     if effect.measure.kind == COVERAGE or not effect.ratio > 0:
         return effect.verdict
-    return f"{figures.numbers([effect.ratio, 1])[0]} times"
+    return f"{figures.format_distinct_numbers([effect.ratio, 1])[0]} times"
 
 
 def describe_omitted_lines(table: Table) -> str:

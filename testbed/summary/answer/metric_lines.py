@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from testbed.analysis import omitted_delay
 from testbed.analysis.queries import polling
 from testbed.analysis.queries.load import added_load
-from testbed.analysis.queries.load.core_counts import SPARE_CORE
+from testbed.analysis.queries.load.core_counts import CORE_AVOIDING_PROTOCOLS
 from testbed.evaluation.effects import row_results
 from testbed.evaluation.effects.axes import group_by
 from testbed.evaluation.effects.chosen_metrics import (
@@ -23,7 +23,7 @@ from testbed.evaluation.effects.chosen_metrics import (
     name_required_runs,
 )
 from testbed.evaluation.effects.compared_measures import COVERAGE, TIME, Measure
-from testbed.evaluation.rows import cell_summary, equal_terms, figures, percentile_entries
+from testbed.evaluation.rows import cell_summary, figures, measurement_checks, percentile_entries
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.figures import Figure
 from testbed.evaluation.rows.load_metric import (
@@ -49,13 +49,14 @@ def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
         ):
             mean = measure.figure.mean(row)
             number, interval = result_words.format_with_interval(mean)
-            # This prefix marks a lower bound. `omits_delay` means that virtual time ignored the
-            # links' rates.
-            above = "at least " if equal_terms.omits_delay(name, row) else ">"
+            # This prefix marks a lower bound. `omits_transmission_delay` means that virtual time
+            # ignored the links' rates.
+            above = "at least " if measurement_checks.omits_transmission_delay(name, row) else ">"
             amount = measure.amounts([row], above=above)
             if interval:
-                amount = amount.replace(figures.number(mean.value), number, 1) + interval
-            amount = f"about {amount}" if mean.is_rough else amount  # too few runs for an interval
+                amount = amount.replace(figures.format_number(mean.value), number, 1) + interval
+            # Too few runs for an interval.
+            amount = f"about {amount}" if mean.has_too_few_runs else amount
             omission = describe_omission(measure, row)
             subject = f"{name} of all deliveries" if name in PERCENTILES else f"the mean of {name}"
             yield f"{subject} was {amount}" + (f", which {omission}" if omission else "")
@@ -66,7 +67,7 @@ def describe_omission(measure: Measure, row: Row) -> str:
     """Returns a remark if a time is too short because hosts were missed; otherwise ""."""
     is_partial = measure.kind == TIME and not measure.applies(row)
     is_partial &= measure.figure.metric not in PERCENTILES
-    if equal_terms.omits_delay(measure.figure.metric, row):
+    if measurement_checks.omits_transmission_delay(measure.figure.metric, row):
         is_partial = row_results.has_failed(row, measure.shown)
     return "excludes missing deliveries" if is_partial else ""
 
@@ -78,7 +79,9 @@ def describe_missing(rows: Sequence[Row], chosen: Sequence[Measure]) -> Iterator
     lacking = [
         name for name in list_chosen_metrics(rows) if name not in list_available_metrics(rows)
     ]
-    if lacking := [n for n in lacking if not any(equal_terms.is_unmeasurable(n, r) for r in rows)]:
+    if lacking := [
+        n for n in lacking if not any(measurement_checks.is_unmeasurable(n, r) for r in rows)
+    ]:
         for similar_metrics in group_by(lacking, lambda name: name_required_runs(name, rows)):
             yield describe_lacking_metrics(similar_metrics, rows)
     for measure in (each for each in chosen if each.figure.metric in list_chosen_metrics(rows)):
@@ -94,7 +97,11 @@ def list_time_warnings(rows: Sequence[Row], shown: Iterable[Figure]) -> Iterator
     thresholds on. Also yields a warning if a shown time is a lower bound, because virtual time
     ignored the links' rates."""
     metrics = {figure.metric for figure in shown}
-    if any(equal_terms.omits_delay(metric, row) for metric in metrics for row in rows):
+    if any(
+        measurement_checks.omits_transmission_delay(metric, row)
+        for metric in metrics
+        for row in rows
+    ):
         yield (
             "times are lower bounds, because virtual time ignores the links' rates; "
             + omitted_delay.describe_remedy()
@@ -117,7 +124,7 @@ def explain_busiest_router(rows: Sequence[Row]) -> list[str]:
     if it is not shown."""
     if not (needs_busiest_router(rows) and choose_busiest_load(rows)):
         return []
-    device = figures.device(rows)  # "router" or "switch"
+    device = figures.name_busiest_device(rows)  # "router" or "switch"
     reason = "there is no core"
     if any("core_routers" in row for row in rows):
         reason += " in some cells"
@@ -126,9 +133,9 @@ def explain_busiest_router(rows: Sequence[Row]) -> list[str]:
     if busier := [*dict.fromkeys(filter(None, map(get_busier_router, rows)))]:
         cause, affected_rows = "the chosen core may be wrong", rows
         avoiding = sorted({row["protocol"] for row in rows if get_busier_router(row)})
-        # `SPARE_CORE` lists the protocols that avoid any core by design, so a busier router does
-        # not suggest that the wrong core was chosen.
-        if {*avoiding} <= {*SPARE_CORE}:
+        # `CORE_AVOIDING_PROTOCOLS` lists the protocols that avoid any core by design, so a busier
+        # router does not suggest that the wrong core was chosen.
+        if {*avoiding} <= {*CORE_AVOIDING_PROTOCOLS}:
             verb = "avoid" if len(avoiding) > 1 else "avoids"
             cause = f"{' and '.join(avoiding)} {verb} the chosen core"
             affected_rows = [row for row in rows if row["protocol"] in avoiding]
@@ -151,7 +158,7 @@ def explain_busiest_router(rows: Sequence[Row]) -> list[str]:
 def explain_unmeasurable_loads(rows: Sequence[Row]) -> list[str]:
     """Returns a sentence for each program whose load is not measurable, with the reason and the
     remedy."""
-    names = cell_summary.names(rows)
+    names = cell_summary.make_row_labels(rows)
     groups: dict[tuple[str, str], list[Row]] = {}
     for name, row in zip(names, rows, strict=True):
         if reason := row.get("load_not_measurable"):

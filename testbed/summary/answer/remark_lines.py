@@ -8,17 +8,17 @@ from typing import Any
 from testbed.analysis.queries.load import added_load
 from testbed.evaluation.effects import comparability, row_results, varied
 from testbed.evaluation.effects.compared_measures import COVERAGE, TIME
-from testbed.evaluation.rows import cell_row, equal_terms, figures
+from testbed.evaluation.rows import cell_row, figures, measurement_checks
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import Figures, count_valid_runs
+from testbed.evaluation.rows.figures import SummaryFigures, count_valid_runs
 from testbed.experiment.faults.kinds import KINDS
 from testbed.experiment.probes import recurring_timers
 from testbed.experiment.probes.steady_state import LONG_RUN_ROUNDS
 from testbed.spelling import MAX_NAMED, join_or_count, join_words
 from testbed.summary.answer import metric_lines, result_words
 from testbed.summary.notes import (
-    GAPS,
     MISSING_LOADS,
+    MISSING_VALUES,
     ROUND_LENGTH,
     Note,
     Place,
@@ -92,12 +92,18 @@ _OMISSIONS = {
 """The sentence and the remedy for each entry of a row's `interval_omits`."""
 
 
-def describe_faults(rows: Sequence[Row], shown: Figures, swept: Sequence[str]) -> list[Note]:
+def describe_faults(rows: Sequence[Row], shown: SummaryFigures, swept: Sequence[str]) -> list[Note]:
     """Returns notes on the faults, and on the hosts that they removed."""
     results = [*filter(figures.has_result, rows)]
-    counts = [_count_removed_hosts(results, shown)] if any(map(figures.removed, results)) else []
+    counts = (
+        [_count_removed_hosts(results, shown)]
+        if any(map(figures.count_removed_hosts, results))
+        else []
+    )
     # If the runs ended during the fault, a remark says that instead.
-    is_cut = any(figures.hosts("cut_off", r) and not r.get("runs_within_fault") for r in results)
+    is_cut = any(
+        figures.count_hosts("cut_off", r) and not r.get("runs_within_fault") for r in results
+    )
     is_evident = bool(counts) and not is_cut
     names = varied.label_rows(rows, swept)
     return [*_describe_each_fault(rows, names, shown, is_evident=is_evident), *counts]
@@ -107,7 +113,7 @@ def describe_limits(
     rows: Sequence[Row],
     stated: Sequence[Row],
     explained: Sequence[Row],
-    shown: Figures,
+    shown: SummaryFigures,
     swept: Sequence[str],
 ) -> Iterator[Note]:
     """Yields caveats on the results, such as stopped runs and unequal rounds. The caveats on times
@@ -123,7 +129,7 @@ def describe_limits(
             else f" of {len(void)} cells"
         )
         yield Note(f"no run{cells} is valid")
-    if shown.topic is figures.SINGLE and figures.has_programs(rows):
+    if shown.topic is figures.SINGLE_MULTICAST and figures.has_programs(rows):
         yield from _describe_program_counts(rows, names)
     if stated:
         yield from (
@@ -133,13 +139,13 @@ def describe_limits(
         )
 
 
-def describe_runs(rows: Sequence[Row], shown: Figures, kind: str = "") -> Iterator[str]:
+def describe_runs(rows: Sequence[Row], shown: SummaryFigures, kind: str = "") -> Iterator[str]:
     """Yields the remarks below the table. `kind` tells these runs from others in the result."""
     silent = [row["protocol"] for row in rows if cell_row.is_detector(row) and row["messages"]]
     for name in dict.fromkeys(silent):
         yield f"{name} reported no delivery, so it counts only as a failure detector"
     is_described = len(rows) == 1 and row_results.has_figures(rows[0], shown)
-    if is_described and (shown.is_whole(rows[0]) or figures.is_saturated(rows)):
+    if is_described and (shown.is_complete_success(rows[0]) or figures.is_saturated(rows)):
         yield from (f"{kind}, {text}" if kind else text for text in _name_busiest(rows[0]))
     yield from describe_interval_omissions(rows)
 
@@ -193,32 +199,38 @@ def describe_causes(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[Note]
             if field == "runs_with_second_delivery":
                 yield make_detail(text, "rounds_to_all", "seconds_to_all")
             else:
-                yield Note(text, about=(GAPS, COVERAGE))
+                yield Note(text, about=(MISSING_VALUES, COVERAGE))
 
 
-def explain_misses(rows: Sequence[Row], shown: Figures, among: Sequence[Row]) -> str:
+def explain_misses(rows: Sequence[Row], shown: SummaryFigures, among: Sequence[Row]) -> str:
     """Returns why runs of these rows missed hosts, with counts summed over the rows. `among` has
     all rows of the table."""
-    if len(rows) == 1 and (shown.topic is figures.MEMBERS or rows[0].get("stalled_rounds")):
+    if len(rows) == 1 and (
+        shown.topic is figures.FAILURE_DETECTION or rows[0].get("stalled_rounds")
+    ):
         return result_words.explain_misses(rows[0], shown, among)
     total, causes = sum(map(count_valid_runs, rows)), []
     runs = f"{'all ' if len(rows) > 1 else ''}{total:,} {'runs' if total > 1 else 'run'}"
-    fractions = (figures.figure("died_out").mean(row) for row in rows)
+    fractions = (figures.make_figure("died_out").mean(row) for row in rows)
     if count := sum(round(each.value * each.runs) for each in fractions if each.value > 0):
         causes.append(f"the multicast stopped spreading early in {count:,} of {runs}")
-    if stopped := [row for row in rows if figures.stopped(row, among)]:
-        count = sum(figures.stopped(row, among) for row in stopped)
+    if stopped := [row for row in rows if figures.count_stopped_runs(row, among)]:
+        count = sum(figures.count_stopped_runs(row, among) for row in stopped)
         key = "duration_s" if stopped[0].get("duration_s") else "horizon_rounds"
         horizons = result_words.describe_horizons(stopped)
         causes.append(f"{count:,} of {runs} ended at {key}, after {horizons}")
     return result_words.join_clauses(causes)
 
 
-def _count_removed_hosts(rows: Sequence[Row], shown: Figures) -> Note:
+def _count_removed_hosts(rows: Sequence[Row], shown: SummaryFigures) -> Note:
     """Returns the note on removed and missed hosts. A table has a column for the missed ones."""
     # The sentence on a single cell that missed hosts has the same counts.
     is_described = len(rows) == 1 and row_results.has_figures(rows[0], shown)
-    is_stated = is_described and shown.topic is figures.SINGLE and not shown.is_whole(rows[0])
+    is_stated = (
+        is_described
+        and shown.topic is figures.SINGLE_MULTICAST
+        and not shown.is_complete_success(rows[0])
+    )
     return Note(
         _describe_removed_hosts(rows, shown, with_missed=True),
         Place.HEADLINE if is_stated else Place.LINE,
@@ -227,7 +239,9 @@ def _count_removed_hosts(rows: Sequence[Row], shown: Figures) -> Note:
     )
 
 
-def _describe_removed_hosts(rows: Sequence[Row], shown: Figures, *, with_missed: bool) -> str:
+def _describe_removed_hosts(
+    rows: Sequence[Row], shown: SummaryFigures, *, with_missed: bool
+) -> str:
     """Says how many hosts were dead or cut off at the end, and `with_missed` also how many were
     missed."""
     several = any(row.get("sources", "one") not in ("one", "1") for row in rows)
@@ -235,27 +249,28 @@ def _describe_removed_hosts(rows: Sequence[Row], shown: Figures, *, with_missed:
         "dead": _name_dead_hosts(rows),
         "cut_off": f"cut off{' from some source' if several else ''}",
     }
-    if with_missed and shown.topic in (figures.SINGLE, figures.STREAM):  # only these deliver
+    # Only these deliver.
+    if with_missed and shown.topic in (figures.SINGLE_MULTICAST, figures.STREAM):
         states["missed"] = "missed"
     sizes, parts = [row["nodes"] for row in rows], []
     for state, word in states.items():
-        count = figures.span([figures.hosts(state, row) for row in rows], max(sizes))
+        count = figures.format_span([figures.count_hosts(state, row) for row in rows], max(sizes))
         if count != "0":
             predicate = f"{'was' if count == '1' else 'were'} {word}"
             if state == "missed" and shown.topic is figures.STREAM:
                 predicate = f"other{'s' if count != '1' else ''} lacked a multicast"
             parts.append(f"{count} {predicate}")
-    mean = " on average" if figures.vary(states, rows) else ""
-    hosts = figures.span(sizes, max(sizes))
+    mean = " on average" if figures.host_counts_vary(states, rows) else ""
+    hosts = figures.format_span(sizes, max(sizes))
     return f"of the {hosts} hosts,{mean} {join_or_count(parts)} at the end"
 
 
 def _name_dead_hosts(rows: Sequence[Row]) -> str:
-    return figures.dead(rows, dropping="dropping packets")
+    return figures.name_dead_hosts(rows, dropping="dropping packets")
 
 
 def _describe_each_fault(
-    rows: Sequence[Row], names: Sequence[str], shown: Figures, *, is_evident: bool
+    rows: Sequence[Row], names: Sequence[str], shown: SummaryFigures, *, is_evident: bool
 ) -> Iterator[Note]:
     """Yields sentences that name each kind of fault once, and say if it came too late. With
     `is_evident`, a count of dead hosts is shown, so a sole fault that came in time is not named."""
@@ -268,7 +283,9 @@ def _describe_each_fault(
     timely = [kind for kind in kinds if not any(kind in faults for faults in late.values())]
     for (sentence, runs), faults in late.items():
         yield Note(sentence.format(runs=runs, faults=_name_faults(faults)))
-    if not all(KINDS[kind].lifts for kind in timely) and not (is_evident and len(kinds) == 1):
+    if not all(KINDS[kind].ends_other_faults for kind in timely) and not (
+        is_evident and len(kinds) == 1
+    ):
         text = f"the experiment {'also ' if late else ''}has {_name_faults(timely)}"
         yield Note(text, Place.HEADLINE)
 
@@ -280,7 +297,7 @@ def _name_faults(faults: Sequence[str]) -> str:
 def _describe_stopped_runs(
     rows: Sequence[Row], names: Sequence[str], explained: Sequence[Row]
 ) -> Iterator[Note]:
-    stopped = [figures.stopped(row, rows) for row in rows]
+    stopped = [figures.count_stopped_runs(row, rows) for row in rows]
     if not {*map(id, compress(rows, stopped))} <= {*map(id, explained)}:
         first, *_ = own = [*compress(rows, stopped)]
         start = "stream" if cell_row.is_stream(first) else "multicast"
@@ -291,13 +308,13 @@ def _describe_stopped_runs(
 
 
 def _describe_endings(
-    rows: Sequence[Row], names: Sequence[str], explained: Sequence[Row], shown: Figures
+    rows: Sequence[Row], names: Sequence[str], explained: Sequence[Row], shown: SummaryFigures
 ) -> Iterator[Note]:
     """Yields caveats on runs that ended too early or otherwise do not show what was asked."""
     for field, sentence in _ENDINGS.items():
         if any(counts := [cell_row.get_field(row, field, 0) for row in rows]):
             text = sentence.format(runs=_format_runs(rows, names, counts))
-            if field == "runs_with_restarted_receiver" and shown.topic is figures.MEMBERS:
+            if field == "runs_with_restarted_receiver" and shown.topic is figures.FAILURE_DETECTION:
                 # The default columns are about failure reports.
                 yield make_detail(text, figures.STREAM.metric)
             else:
@@ -311,14 +328,16 @@ def _describe_endings(
             "horizon_rounds"
         )
     due = [row.get("runs_with_reports_due", 0) for row in rows]
-    is_explained = shown.topic is figures.MEMBERS and [*compress(rows, due)] == [*explained]
-    has_reports = shown.topic is figures.MEMBERS or cell_row.is_stream(rows[0])
+    is_explained = shown.topic is figures.FAILURE_DETECTION and [*compress(rows, due)] == [
+        *explained
+    ]
+    has_reports = shown.topic is figures.FAILURE_DETECTION or cell_row.is_stream(rows[0])
     if any(due) and has_reports and not is_explained:
         remedy = result_words.suggest_longer_runs(rows)
         yield Note(
             f"{_format_runs(rows, names, due)} ended with failure reports outstanding; {remedy}"
         )
-    window = figures.figure("window_rounds")
+    window = figures.make_figure("window_rounds")
     silent = [count_valid_runs(row) if window.mean(row).value == 0 else 0 for row in rows]
     if figures.is_saturated(rows) and any(silent):
         keys = "see retention and warmup_rounds"
@@ -361,8 +380,8 @@ def _describe_program_counts(rows: Sequence[Row], names: Sequence[str]) -> Itera
     cut = [
         row["runs_cut_short"]
         if cell_row.is_program(row)
-        and equal_terms.is_lower_bound(added_load.METRIC, row)
-        and row["runs_cut_short"] > figures.stopped(row)
+        and measurement_checks.is_lower_bound(added_load.METRIC, row)
+        and row["runs_cut_short"] > figures.count_stopped_runs(row)
         else 0
         for row in rows
     ]
@@ -375,7 +394,7 @@ def _describe_program_counts(rows: Sequence[Row], names: Sequence[str]) -> Itera
 
 def explain_bound_on_reach(rows: Sequence[Row]) -> Iterator[Note]:
     """Yields a caveat if a bound on `reach` also counts hosts that a fault removed."""
-    with_removed_hosts = filter(figures.removed, rows)
+    with_removed_hosts = filter(figures.count_removed_hosts, rows)
     if any(
         bound["metric"] == "reach" for row in with_removed_hosts for bound in row.get("bounds", ())
     ):
@@ -383,30 +402,32 @@ def explain_bound_on_reach(rows: Sequence[Row]) -> Iterator[Note]:
 
 
 def describe_false_convictions(rows: Sequence[Row]) -> Iterator[str]:
-    figure = figures.figure("false_convictions")
+    figure = figures.make_figure("false_convictions")
     detectors = [row for row in rows if figure.metric in row]
     if any(means := [figure.mean(row).value for row in detectors]):
         names = join_or_count([*dict.fromkeys(row["protocol"] for row in detectors)], "protocols")
-        yield f"the hosts of {names} made a mean of {figure.say(figures.span(means))}"
+        yield f"the hosts of {names} made a mean of {figure.say(figures.format_span(means))}"
 
 
-def _describe_rounds(rows: Sequence[Row], shown: Figures) -> Iterator[Note]:
+def _describe_rounds(rows: Sequence[Row], shown: SummaryFigures) -> Iterator[Note]:
     """Yields a caveat if the rows' rounds differ in length, or if only some rows have rounds. For a
     time in rounds, it does so only if some row was given a length, and another's is "auto" or a
     program's period. Yields nothing without a time, or if all rows fell short."""
-    if not (shown.time and any(map(shown.is_whole, rows))):
+    if not (shown.time and any(map(shown.is_complete_success, rows))):
         return
-    if equal_terms.is_in_seconds(shown.time.metric):
-        is_due = len(set(map(equal_terms.has_round, rows))) > 1
-        is_due |= bool(equal_terms.select_rows_with_unequal_rounds(rows))
+    if measurement_checks.is_in_seconds(shown.time.metric):
+        is_due = len(set(map(measurement_checks.has_round, rows))) > 1
+        is_due |= bool(measurement_checks.select_rows_with_unequal_rounds(rows))
     else:
         is_given = any(row.get("given_round_s") for row in rows)
-        is_due = is_given and equal_terms.rounds_distort("seconds_to_all", rows)
+        is_due = is_given and measurement_checks.is_distorted_by_round_lengths(
+            "seconds_to_all", rows
+        )
     if is_due:
-        yield make_detail(equal_terms.describe_rounds_of_rows(rows), ROUND_LENGTH)
+        yield make_detail(measurement_checks.describe_rounds_of_rows(rows), ROUND_LENGTH)
 
 
-def _describe_lateness(rows: Sequence[Row], shown: Figures) -> Iterator[Note]:
+def _describe_lateness(rows: Sequence[Row], shown: SummaryFigures) -> Iterator[Note]:
     """Yields a caveat if waits for a CPU are a noticeable part of times in milliseconds."""
     if shown.time and shown.time.factor == _MS_PER_S:
         late_ms, time_ms = max(
@@ -419,12 +440,13 @@ def _describe_lateness(rows: Sequence[Row], shown: Figures) -> Iterator[Note]:
 def _describe_backlog(rows: Sequence[Row]) -> Iterator[Note]:
     """Yields a caveat on bytes that hosts had sent, but that their links had not yet carried."""
     waiting_kb = [
-        equal_terms.compute_backlog_per_host(row) / 1e3
+        measurement_checks.compute_backlog_per_host(row) / 1e3
         for row in rows
-        if equal_terms.omits_backlog("sent_bytes", row)
+        if measurement_checks.omits_queued_bytes("sent_bytes", row)
     ]
     if waiting_kb:
-        amount = f"{'up to ' if len(rows) > 1 else ''}{figures.number(max(waiting_kb))} kB per host"
+        most_kb = figures.format_number(max(waiting_kb))
+        amount = f"{'up to ' if len(rows) > 1 else ''}{most_kb} kB per host"
         is_stopped = any(row.get("runs_cut_short") or row.get("stopped_runs") for row in rows)
         key = "horizon_rounds" if is_stopped else "linger_rounds"
         waited = f"{amount} was still queued at the end"
@@ -436,9 +458,9 @@ def _name_busiest(row: Row) -> Iterator[str]:
     subnets have only one path, so there is nothing to name."""
     if "busiest_link" not in row or row["topology"] == "two_subnets":
         return
-    text = f"the busiest {figures.device([row])} was {row['busiest_router']}"
-    loads = (figures.BUSIEST["link"], "busiest_link_packets_per_multicast")
-    if any(figures.figure(name).mean(row).value > 0 for name in loads):
+    text = f"the busiest {figures.name_busiest_device([row])} was {row['busiest_router']}"
+    loads = (figures.BUSIEST_LOAD_METRICS["link"], "busiest_link_packets_per_multicast")
+    if any(figures.make_figure(name).mean(row).value > 0 for name in loads):
         text += f", and the busiest link was {row['busiest_link']}"
     elif any(name in row for name in loads):
         devices = "switches" if row.get("busiest_is_switch") else "routers"

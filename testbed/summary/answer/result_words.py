@@ -2,18 +2,18 @@
 
 A *row* has the summary statistics of one cell, and a *measure* is a metric that has a column in the
 results table. `shown` has the main metrics of that table. `shown.share(row)` is the fraction of
-success, such as the fraction of hosts reached, and `shown.is_whole(row)` says that all runs
-succeeded completely.
+success, such as the fraction of hosts reached, and `shown.is_complete_success(row)` says that all
+runs succeeded completely.
 
-`shown.topic` says what the runs measure: a `SINGLE` multicast, a `STREAM` of multicasts, the
-agreement of `REPLICAS`, failure detection (`MEMBERS`), or data corruption (`FLIPS`). Its `whole`
+`shown.topic` says what the runs measure: a `SINGLE_MULTICAST`, a `STREAM` of multicasts, the
+agreement of `REPLICATED_DATA`, `FAILURE_DETECTION`, or data corruption (`BIT_FLIPS`). Its `whole`
 and `part` are the phrases for complete and partial success. Its `best` value is None if it is a
 load.
 
 A *conviction* is a failure detector's report that a host has failed, and `MISTAKES` measures the
 false ones. A multicast *died out* if it stopped spreading before it reached all hosts.
-`figures.stopped` counts the runs that reached their time limit (the *horizon*), and
-`figures.removed` counts the hosts that were down or disconnected.
+`figures.count_stopped_runs` counts the runs that reached their time limit (the *horizon*), and
+`figures.count_removed_hosts` counts the hosts that were down or disconnected.
 """
 
 import math
@@ -21,14 +21,19 @@ from collections.abc import Iterator, Sequence
 
 from testbed.evaluation.effects.compared_measures import COST, LOAD, MISTAKES, Measure
 from testbed.evaluation.effects.row_results import has_failed, has_figures
-from testbed.evaluation.rows import cell_row, equal_terms, figures
+from testbed.evaluation.rows import cell_row, figures, measurement_checks
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.figures import Figure, Figures, count_valid_runs, part_of
+from testbed.evaluation.rows.figures import (
+    Figure,
+    SummaryFigures,
+    count_valid_runs,
+    format_part_of_whole,
+)
 from testbed.spelling import join_or_count
 
 
 def describe_result(
-    row: Row, shown: Figures, measures: Sequence[Measure], among: Sequence[Row]
+    row: Row, shown: SummaryFigures, measures: Sequence[Measure], among: Sequence[Row]
 ) -> str:
     """Returns a row's result as a sentence without its subject: what it achieved, its other
     `measures`, and the cause of any failure. `among` has all rows of the table."""
@@ -53,37 +58,42 @@ def describe_result(
     return ": ".join(filter(None, [text, cause]))
 
 
-def states_size(row: Row, shown: Figures) -> bool:
+def states_size(row: Row, shown: SummaryFigures) -> bool:
     """Returns whether the sentence on a row's result has the number of hosts."""
     if cell_row.is_detector(row):
         return False
-    counts_hosts = shown.topic in (figures.STREAM, figures.REPLICAS) and shown.is_whole(row)
-    return shown.topic is figures.SINGLE or counts_hosts
+    counts_hosts = shown.topic in (
+        figures.STREAM,
+        figures.REPLICATED_DATA,
+    ) and shown.is_complete_success(row)
+    return shown.topic is figures.SINGLE_MULTICAST or counts_hosts
 
 
-def has_cause(row: Row, shown: Figures, among: Sequence[Row]) -> bool:
+def has_cause(row: Row, shown: SummaryFigures, among: Sequence[Row]) -> bool:
     """Returns whether the way in which a row's runs ended can explain its misses. It never explains
     bit flips, nor outdated replicas in runs that missed no delivery. `among` is the whole table."""
-    if shown.topic is figures.MEMBERS:
+    if shown.topic is figures.FAILURE_DETECTION:
         return bool(row.get("runs_with_reports_due"))
-    if shown.topic is figures.REPLICAS:
+    if shown.topic is figures.REPLICATED_DATA:
         died_out = max(0, _get_mean("died_out", row))
         return (
-            figures.stopped(row, among) / count_valid_runs(row) + died_out + shown.share(row)
+            figures.count_stopped_runs(row, among) / count_valid_runs(row)
+            + died_out
+            + shown.share(row)
             > 1 - 1e-9
         )
-    return shown.topic is not figures.FLIPS
+    return shown.topic is not figures.BIT_FLIPS
 
 
-def explain_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
+def explain_misses(row: Row, shown: SummaryFigures, among: Sequence[Row]) -> str:
     """Returns why the runs of a row missed hosts; "" if that is not known."""
     runs, causes = count_valid_runs(row), []
-    if shown.topic is figures.MEMBERS:
+    if shown.topic is figures.FAILURE_DETECTION:
         which = _describe_run_count(row["runs_with_reports_due"], runs)
         # A detector that has reported nothing might not do so in a longer run either.
         verb = "ended" if shown.share(row) else "may have ended"
         return f"{which} {verb} too early, with reports outstanding; {suggest_longer_runs([row])}"
-    died_out = figures.figure("died_out").mean(row)
+    died_out = figures.make_figure("died_out").mean(row)
     if died_out.value > 0:
         count = round(died_out.value * died_out.runs)
         has_missed_most = 1 - shown.share(row) > died_out.value / 2
@@ -91,7 +101,7 @@ def explain_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
         causes.append(
             f"the multicast {end}" + (f" in {count:,} of {runs:,} runs" if count < runs else "")
         )
-    if count := figures.stopped(row, among):
+    if count := figures.count_stopped_runs(row, among):
         which = _describe_run_count(count, runs)
         limit = "duration_s" if row.get("duration_s") else "horizon_rounds"
         if idle := row.get("stalled_rounds"):
@@ -100,8 +110,8 @@ def explain_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
         else:
             causes.append(f"{which} ended at {limit}, after {describe_horizons([row])}")
     # Disconnected hosts count as missed only in the delivery ratio of a stream.
-    if cell_row.is_stream(row) and (cut_off := figures.hosts("cut_off", row)):
-        hosts = part_of(cut_off, row["nodes"])
+    if cell_row.is_stream(row) and (cut_off := figures.count_hosts("cut_off", row)):
+        hosts = format_part_of_whole(cut_off, row["nodes"])
         causes.append(f"{hosts} {'host was' if hosts == '1' else 'hosts were'} cut off")
     return join_clauses(causes)
 
@@ -123,7 +133,7 @@ def describe_horizons(rows: Sequence[Row]) -> str:
     ]
     tenths = dict.fromkeys(math.floor(10 * end + 1e-6) for end in (min(lengths), max(lengths)))
     span = " to ".join(f"{end / 10:.10g}" for end in tenths)
-    return figures.figure("rounds_to_all").say(span) if has_rounds else f"{span} s"
+    return figures.make_figure("rounds_to_all").say(span) if has_rounds else f"{span} s"
 
 
 def suggest_longer_runs(rows: Sequence[Row]) -> str:
@@ -137,7 +147,7 @@ def join_clauses(clauses: Sequence[str]) -> str:
     return ", and ".join(filter(None, [", ".join(clauses[:-1]), *clauses[-1:]]))
 
 
-def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
+def describe_uncompared(rows: Sequence[Row], shown: SummaryFigures) -> str:
     """Returns the overall result of rows that cannot be compared, such as the range of their
     delivery ratios; "" if there is none, or if all runs of a row are void. It continues the
     sentence `push ran with 8 hosts`."""
@@ -148,31 +158,30 @@ def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
         return "" if any(map(shown.share, rows)) else f", and {describe_no_load(topic, rows)}"
     fractions, delivered = [100 * _get_mean(figures.STREAM.metric, row) for row in rows], ""
     if all(map(math.isfinite, fractions)):
-        delivered = f", and delivered {figures.span(fractions, 100, '%')} of the multicasts"
+        delivered = f", and delivered {figures.format_span(fractions, 100, '%')} of the multicasts"
     if not any(map(figures.has_receiver, rows)):
         receiver = f"{describe_no_receiver(rows)} that was up and connected at the end"
         return f"{delivered}, but {receiver}"
     if topic is None or figures.has_detection_only(rows):
         return ""
-    if all(has_figures(row, shown) and shown.is_whole(row) for row in rows):
+    if all(has_figures(row, shown) and shown.is_complete_success(row) for row in rows):
         hosts = "all hosts"
-        if any(map(figures.removed, rows)):
+        if any(map(figures.count_removed_hosts, rows)):
             hosts += " that were up and connected"
         return f", and {topic.whole.format(hosts)}"
     return delivered
 
 
 def describe_no_receiver(rows: Sequence[Row]) -> str:
-    return (
-        f"faults left {'hardly any' if figures.vary(('dead', 'cut_off'), rows) else 'no'} receiver"
-    )
+    counts_vary = figures.host_counts_vary(("dead", "cut_off"), rows)
+    return f"faults left {'hardly any' if counts_vary else 'no'} receiver"
 
 
-def describe_no_load(topic: figures.Topic, rows: Sequence[Row]) -> str:
+def describe_no_load(topic: figures.ResultKind, rows: Sequence[Row]) -> str:
     """Says where no packets were sent, as in `sent no packets through the core router`. If no
     router saw any packets, it says so, because the protocol would otherwise seem to avoid only the
     core."""
-    if all(_get_mean(figures.BUSIEST["router"], row) == 0 for row in rows):
+    if all(_get_mean(figures.BUSIEST_LOAD_METRICS["router"], row) == 0 for row in rows):
         return "sent no packets through any router"
     return f"sent no packets {topic._place}"
 
@@ -189,78 +198,88 @@ def waits_for_first_round(row: Row) -> bool:
     return _get_mean("updates", row) == 0 < _get_mean("traffic", row)
 
 
-def describe_achievement(row: Row, shown: Figures) -> str:
+def describe_achievement(row: Row, shown: SummaryFigures) -> str:
     """Returns what a row achieved, and at how many hosts: `reached all 64 hosts`."""
     topic, nodes = shown.topic, row["nodes"]
     assert topic is not None
-    is_whole = shown.is_whole(row)
-    if is_whole or topic is figures.SINGLE:
+    is_whole = shown.is_complete_success(row)
+    if is_whole or topic is figures.SINGLE_MULTICAST:
         lost = ("dead", "cut_off") if is_whole else ("dead", "cut_off", "missed")
         # Remove the floating-point error of the subtraction, so that the count is rounded as in the
         # table.
-        count = round(nodes - sum(figures.hosts(state, row) for state in lost), 9)
-        hosts = f"{part_of(count, nodes)} of {nodes:,} hosts"
-        varies = figures.vary(lost, [row])
+        count = round(nodes - sum(figures.count_hosts(state, row) for state in lost), 9)
+        hosts = f"{format_part_of_whole(count, nodes)} of {nodes:,} hosts"
+        varies = figures.host_counts_vary(lost, [row])
         if varies:
             hosts += " on average"
         if is_whole:
             hosts += f" (all that were {_describe_remaining(row)})"
         # List the dead and disconnected hosts separately, or they would seem to be missed.
-        elif figures.removed(row):
-            dead = figures.dead([row], dropping="dropping packets")
+        elif figures.count_removed_hosts(row):
+            dead = figures.name_dead_hosts([row], dropping="dropping packets")
             words = {"dead": dead, "cut_off": "cut off", "missed": "missed"}
-            counts = {word: figures.hosts(state, row) for state, word in words.items()}
-            parts = (f"{part_of(each, nodes)} {word}" for word, each in counts.items() if each)
+            counts = {word: figures.count_hosts(state, row) for state, word in words.items()}
+            parts = (
+                f"{format_part_of_whole(each, nodes)} {word}"
+                for word, each in counts.items()
+                if each
+            )
             hosts += f" ({', '.join(parts)})"
         elif varies and (complete := row.get("runs_reaching_all")):
             hosts += f" (all hosts in {complete:,} of {count_valid_runs(row):,} runs)"
         return topic.whole.format(f"all {nodes:,} hosts" if count == nodes else hosts)
     fraction = shown.share(row)
     if topic.best is None:
-        mean = figures.figure(topic.metric).mean(row)
+        mean = figures.make_figure(topic.metric).mean(row)
         load, interval = format_with_interval(mean)
-        is_one = (figures.number(mean.value) if mean.is_rough else load) == "1"
+        is_one = (figures.format_number(mean.value) if mean.has_too_few_runs else load) == "1"
         return topic.part.format(load, s="" if is_one else "s") + interval
-    text = topic.part.format(format_percent(1 - fraction if topic is figures.FLIPS else fraction))
+    text = topic.part.format(
+        format_percent(1 - fraction if topic is figures.BIT_FLIPS else fraction)
+    )
     is_stream = cell_row.is_stream(row)  # its fractions include hosts that are cut off
-    left_out = figures.hosts("dead", row) if is_stream else figures.removed(row)
-    if topic in (figures.STREAM, figures.REPLICAS) and left_out:
+    left_out = figures.count_hosts("dead", row) if is_stream else figures.count_removed_hosts(row)
+    if topic in (figures.STREAM, figures.REPLICATED_DATA) and left_out:
         text += f" that {'was' if topic is figures.STREAM else 'were'} "
         text += _describe_remaining(row, with_cut_off=is_stream)
-    has_agreed = topic is figures.REPLICAS and math.isfinite(_get_mean("rounds_to_agreement", row))
+    has_agreed = topic is figures.REPLICATED_DATA and math.isfinite(
+        _get_mean("rounds_to_agreement", row)
+    )
     return f"{text}, although the replicas of each run agreed" if has_agreed else text
 
 
 def format_percent(fraction: float) -> str:
-    return f"{part_of(100 * fraction, 100)}%"
+    return f"{format_part_of_whole(100 * fraction, 100)}%"
 
 
 def _describe_remaining(row: Row, *, with_cut_off: bool = False) -> str:
     """Returns the state of the hosts that count, such as `up and connected`. A host that drops
     packets is up, but does not count."""
     states = {"dropping": "forwarding"} | ({} if with_cut_off else {"cut_off": "connected"})
-    return join_or_count(["up", *(word for s, word in states.items() if figures.hosts(s, row))])
+    return join_or_count(
+        ["up", *(word for s, word in states.items() if figures.count_hosts(s, row))]
+    )
 
 
-def _describe_time(row: Row, shown: Figures) -> str:
+def _describe_time(row: Row, shown: SummaryFigures) -> str:
     if not (shown.topic and shown.time and math.isfinite((mean := shown.time.mean(row)).value)):
         return ""
     value, interval = format_with_interval(mean)
     time = shown.time.say(value) + interval
-    if equal_terms.omits_delay(shown.time.metric, row):
+    if measurement_checks.omits_transmission_delay(shown.time.metric, row):
         time = f"at least {time}"
-    return f" {'in a mean of' if count_valid_runs(row) > 1 else shown.topic.took} {time}"
+    return f" {'in a mean of' if count_valid_runs(row) > 1 else shown.topic.time_prefix} {time}"
 
 
 def format_with_interval(mean: figures.Mean) -> tuple[str, str]:
     """Returns a mean and its interval as texts: `4.5` and ` (95% interval 4.1 to 4.9)`. The second
     is "" for a single run, or if the ends look equal. If Student's interval reaches below 0,
     returns `about 4.5` and ""."""
-    if mean.is_rough:
-        return f"about {figures.number(mean.value)}", ""
+    if mean.has_too_few_runs:
+        return f"about {figures.format_number(mean.value)}", ""
     if not (mean.has_variance or mean.binomial_trials):
-        return figures.number(mean.value), ""
-    value, low, high = figures.numbers([mean.value, mean.low, mean.high])
+        return figures.format_number(mean.value), ""
+    value, low, high = figures.format_distinct_numbers([mean.value, mean.low, mean.high])
     return value, f" (95% CI {low} to {high})" if low != high else ""
 
 
@@ -287,13 +306,13 @@ def _describe_costs(row: Row, measures: Sequence[Measure]) -> str:
 
 
 def _describe_amount(figure: Figure | str, row: Row) -> str:
-    figure = figures.figure(figure) if isinstance(figure, str) else figure
-    return figure.say(figures.number(figure.mean(row).value))
+    figure = figures.make_figure(figure) if isinstance(figure, str) else figure
+    return figure.say(figures.format_number(figure.mean(row).value))
 
 
 def _get_mean(metric: str, row: Row) -> float:
     """Returns the row's mean of a metric; NaN if the row lacks it."""
-    return figures.figure(metric).mean(row).value
+    return figures.make_figure(metric).mean(row).value
 
 
 # Runs that test only failure detection, and send no multicasts
@@ -316,7 +335,7 @@ def _describe_pauses(row: Row) -> Iterator[str]:
     if noticed > 0:
         if noticed < 1:
             hosts = f"{format_percent(noticed)} of the running hosts"
-        elif convictions == row["nodes"] - 1 and not figures.removed(row):
+        elif convictions == row["nodes"] - 1 and not figures.count_removed_hosts(row):
             hosts = f"all {row['nodes'] - 1:,} others"
         else:
             hosts = "all running hosts"

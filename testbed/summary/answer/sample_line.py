@@ -18,7 +18,7 @@ def describe_sample(grid: Grid, cells: Sequence[TableCell] = ()) -> str:
     `means of 10 simulated runs with 16 hosts and fan-out 2 at 5% loss`. Without `cells`, it is
     about the whole grid, and names no setting but the fan-out."""
     rows = [cell.row for cell in cells or grid.cells]
-    count = figures.span([*filter(None, map(figures.count_valid_runs, rows))] or [0])
+    count = figures.format_span([*filter(None, map(figures.count_valid_runs, rows))] or [0])
     statistics = percentile_entries.name_statistics(chosen_metrics.list_available_metrics(rows))
     number, noun = f"{statistics} of {count}", "runs"
     if count == "1":

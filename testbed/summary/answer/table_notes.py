@@ -9,11 +9,13 @@ only with `--details`.
 
 A table's `failed` cells missed hosts, and `swept` lists the settings that a sweep varied.
 `table.shown` has its main metrics, and their `topic` says what the runs measure. For example,
-`MEMBERS` is failure detection, and a topic without a `best` value is a load.
-`shown.is_whole(row)` says whether the success rate, such as the fraction of hosts reached, is 100%.
+A topic without a `best` value is a load.
+`shown.is_complete_success(row)` says whether the success rate, such as the fraction of hosts
+reached, is 100%.
 
-A `Mismatch` is a reason why means are not comparable. `WINDOWS` means that loads were averaged over
-different periods, and `TIMER` that a protocol's slow timer makes a measured load unreliable.
+A `Mismatch` is a reason why means are not comparable. `UNEQUAL_AVERAGING_PERIODS` means that loads
+were averaged over different periods, and `SLOW_TIMER_BIAS` that a protocol's slow timer makes a
+measured load unreliable.
 """
 
 from collections.abc import Iterator, Sequence
@@ -34,7 +36,13 @@ from testbed.summary.answer import (
     remark_lines,
     result_words,
 )
-from testbed.summary.notes import GAPS, PARENTHESES, PARTIAL_COSTS, Note, make_detail
+from testbed.summary.notes import (
+    INSIGNIFICANT_RATIOS,
+    MISSING_VALUES,
+    PARTIAL_COSTS,
+    Note,
+    make_detail,
+)
 
 _FEW_RUNS = 5
 """With fewer runs, even a large difference is seldom significant."""
@@ -57,16 +65,17 @@ def list_footnotes(
     # With several failed cells, one footnote covers all rows. A failure detector needs none,
     # because `describe_limits` reports its unfinished runs.
     if explained and len(table.failed) > 1:
-        explained = [] if shown.topic is figures.MEMBERS else [*rows]
+        explained = [] if shown.topic is figures.FAILURE_DETECTION else [*rows]
     cause = remark_lines.explain_misses(explained, shown, rows) if explained else ""
     if cause and len(table.failed) == 1 < len(rows):
         cause = f"for {cell_sentences.name_cells(table, table.failed, '')}, {cause}"
     if cause:
-        # Attach the note to the missing values (`GAPS`), or else to the column of reached hosts.
-        yield Note(cause, about=(GAPS, COVERAGE))
+        # Attach the note to the missing values (`MISSING_VALUES`), or else to the column of reached
+        # hosts.
+        yield Note(cause, about=(MISSING_VALUES, COVERAGE))
     if table.failed:
         for note in cell_sentences.list_causes_of_misses(table):
-            yield note if note.about else replace(note, about=(GAPS, COVERAGE))
+            yield note if note.about else replace(note, about=(MISSING_VALUES, COVERAGE))
     yield from remark_lines.describe_limits(rows, stated, explained, shown, table.swept)
     yield from _explain_missing_ratios(lines)
 
@@ -94,7 +103,7 @@ def list_caveats(
     if not any(measure.kind == compared_measures.MISTAKES for measure in table.measures):
         # No column shows the false failure reports (`MISTAKES`), so a note does.
         yield from map(make_detail, remark_lines.describe_false_convictions(table.rows))
-    if comparability.faults_distort([cell.row for cell in table.cells], table.shown):
+    if comparability.is_distorted_by_faults([cell.row for cell in table.cells], table.shown):
         which = "some" if any(effect.cells for effect in effects) else "the"
         yield Note(
             f"faults came too late or had unequal effects, so {which} cells are not comparable"
@@ -112,7 +121,7 @@ def list_caveats(
     ]
     if not_significant and (warning := _warn_of_few_runs(not_significant)):
         # The table shows the ratios that are not significant in parentheses.
-        yield make_detail(warning, PARENTHESES)
+        yield make_detail(warning, INSIGNIFICANT_RATIOS)
 
 
 def _describe_cells_without_figures(table: Table) -> Iterator[Note]:
@@ -137,7 +146,9 @@ def _describe_cells_without_figures(table: Table) -> Iterator[Note]:
         reason = "too few runs have a result"
         if not any(map(figures.has_receiver, rows)):
             reason = result_words.describe_no_receiver(rows)
-        elif all(table.shown.is_whole(row) and figures.stopped(row) for row in rows):
+        elif all(
+            table.shown.is_complete_success(row) and figures.count_stopped_runs(row) for row in rows
+        ):
             reason = "no host had wrong data yet, but runs ended with deliveries missing"
         yield Note(
             f"the comparison excludes {which}: {reason}", short=f"no ratio for {which}: {reason}"
@@ -151,13 +162,13 @@ def _describe_totals(table: Table) -> Iterator[str]:
         cell.row["protocol"] for cell in table.cells if cell_row.has_partial_costs(cell.row)
     }
     totals: dict[str, list[float]] = {}
-    traffic = figures.figure("traffic")
+    traffic = figures.make_figure("traffic")
     for cell in (cell for cell in table.cells if not cell_row.has_partial_costs(cell.row)):
         name = cell.row["protocol"]
         name = table.grid.names([cell])[0] if name in still_sending else name
         totals.setdefault(name, []).append(traffic.mean(cell.row).value)
     for name, means in totals.items():
-        yield f"until it stopped, {name} sent {traffic.say(figures.span(means))}"
+        yield f"until it stopped, {name} sent {traffic.say(figures.format_span(means))}"
 
 
 def _explain_missing_tests(lines: Sequence[CellComparison]) -> Iterator[str]:
@@ -178,7 +189,7 @@ def _explain_missing_tests(lines: Sequence[CellComparison]) -> Iterator[str]:
     if mixed := [
         row
         for measure, compared_rows in rows
-        if measure.mixes_counts(compared_rows)
+        if measure.mixes_counting_periods(compared_rows)
         for row in compared_rows
     ]:
         stopped, sending = _name_total_and_partial_counts(mixed)
@@ -187,10 +198,15 @@ def _explain_missing_tests(lines: Sequence[CellComparison]) -> Iterator[str]:
     found = {
         each for measure, compared_rows in rows for each in measure.find_mismatches(compared_rows)
     }
-    if Mismatch.ROUND_LENGTHS in found:
+    if Mismatch.UNEQUAL_ROUND_LENGTHS in found:
         yield f"{contrasts.NOT_COMPARABLE}: the figures depend on round lengths, which differ"
-    found -= {Mismatch.WINDOWS, Mismatch.PARTIAL_COST, Mismatch.ROUND_LENGTHS}
-    found -= {Mismatch.FAULTS, Mismatch.TIMER}  # these have remarks of their own
+    found -= {
+        Mismatch.UNEQUAL_AVERAGING_PERIODS,
+        Mismatch.TOTAL_AND_PARTIAL_COST,
+        Mismatch.UNEQUAL_ROUND_LENGTHS,
+    }
+    # These have remarks of their own.
+    found -= {Mismatch.UNEQUAL_FAULT_EFFECTS, Mismatch.SLOW_TIMER_BIAS}
     yield from (f"{contrasts.NOT_COMPARABLE}: {each}" for each in Mismatch if each in found)
 
 
@@ -204,13 +220,13 @@ def _explain_missing_ratios(lines: Sequence[CellComparison]) -> Iterator[Note]:
             known = [cell.row for cell in line.cells if not measure.obstacle(cell.row)]
             metric = measure.figure.metric
             for mismatch in measure.find_mismatches(known):
-                if mismatch is Mismatch.PARTIAL_COST:
+                if mismatch is Mismatch.TOTAL_AND_PARTIAL_COST:
                     text = "not comparable with the unmarked costs, which are totals"
                     yield make_detail(text, PARTIAL_COSTS, metric)
-                elif mismatch is Mismatch.WINDOWS:
+                elif mismatch is Mismatch.UNEQUAL_AVERAGING_PERIODS:
                     text = "no ratio, because only some of the protocols stop sending by themselves"
                     yield make_detail(text, metric)
-                elif mismatch is not Mismatch.FAULTS:
+                elif mismatch is not Mismatch.UNEQUAL_FAULT_EFFECTS:
                     yield make_detail(f"no ratio where {mismatch}", metric)
 
 
@@ -218,7 +234,7 @@ def _name_total_and_partial_counts(rows: Sequence[Row]) -> tuple[str, str]:
     """Returns two phrases: the protocols or variants whose costs are totals, and the protocols or
     variants whose costs are partial."""
     protocols = [row["protocol"] for row in rows]
-    for noun, names in (("protocols", protocols), ("variants", cell_summary.names(rows))):
+    for noun, names in (("protocols", protocols), ("variants", cell_summary.make_row_labels(rows))):
         name_and_is_partial = dict.fromkeys(
             zip(names, (cell_row.has_partial_costs(r) for r in rows), strict=True)
         )

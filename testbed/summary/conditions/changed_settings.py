@@ -14,7 +14,7 @@ from typing import Any
 
 from agents.options import describe
 from testbed.analysis.queries.cell_conditions import parse_conditions
-from testbed.analysis.queries.conditions import EFFORT, Conditions
+from testbed.analysis.queries.conditions import MEASUREMENT_EFFORT_SETTINGS, Conditions
 from testbed.evaluation.rows import row_settings
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.settings import RunSettings
@@ -174,8 +174,7 @@ def _compare_parameters(cell: Conditions) -> Iterator[tuple[str, Any]]:
 def _compare_run_settings(cell: Conditions) -> Iterator[tuple[str, Any]]:
     """Yields the changed settings of `[run]` that affect the result. It omits those that the
     testbed may have chosen itself."""
-    # The `EFFORT` settings, such as `repeats`, affect only how much is measured.
-    automatic = [*EFFORT, "kind"]
+    automatic = [*MEASUREMENT_EFFORT_SETTINGS, "kind"]
     if cell.has_default_warm_up:
         automatic.append("warmup_rounds")
     if cell.run.kind == "saturated":

@@ -10,7 +10,7 @@ import numpy as np
 
 from testbed.analysis.queries.cell_conditions import read_conditions
 from testbed.analysis.queries.load import backlog
-from testbed.evaluation.rows import cell_summary, equal_terms
+from testbed.evaluation.rows import cell_summary, measurement_checks
 from testbed.evaluation.rows.overloads import Overload, find_overloads
 from testbed.records.tables import RunTables
 
@@ -32,7 +32,7 @@ def describe_early_counts(tables: RunTables) -> Iterator[str]:
     if any(each.cell in cells for each in find_overloads(tables)):
         yield f"{start} on a congested link; {remedy}"
     rows = (row for row in cell_summary.summarize_cells(tables) if row["cell"] in cells)
-    if any(equal_terms.omits_backlog("sent_bytes", row) for row in rows):
+    if any(measurement_checks.omits_queued_bytes("sent_bytes", row) for row in rows):
         yield f"{start} at their senders; {remedy}"
 
 

@@ -43,6 +43,6 @@ def describe_saves(tables: RunTables) -> Iterator[str]:
         )
         yield (
             f"saves {saves[0]} and {saves[1]} differ significantly in "
-            f"{figures.figure(metric).head}, but share one row{f' ({row})' if row else ''}; "
+            f"{figures.make_figure(metric).head}, but share one row{f' ({row})' if row else ''}; "
             f"{LABEL_ADVICE}"
         )

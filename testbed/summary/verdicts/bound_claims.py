@@ -64,7 +64,7 @@ class BoundSummary(NamedTuple):
 
 def name_verdict(entry: Mapping[str, Any]) -> str:
     """Returns the word for a cell's verdict on a bound: "holds", "refuted" or "open"."""
-    if entry["verdict"] in wording.HELD:
+    if entry["verdict"] in wording.HOLDING_VERDICTS:
         return "holds"
     return "refuted" if entry["verdict"] == REFUTED else "open"
 

@@ -20,7 +20,7 @@ def describe_cheapest(cheapest: Cheapest) -> str:
     costs = _describe_costs(cheapest)
     # A mean load in Mbit/s is followed by its peak.
     if cheapest.measures[0].figure.metric == MBIT and PEAK_MBIT in cheapest.row:
-        peak = figures.number(figures.figure(PEAK_MBIT).mean(cheapest.row).value)
+        peak = figures.format_number(figures.make_figure(PEAK_MBIT).mean(cheapest.row).value)
         costs += f" ({peak} sent at the peak)"
     clauses = [f"the cheapest that meets {threshold} is {cheapest.name}, with {costs}"]
     if len(cheapest.measures) > 1:

@@ -8,10 +8,10 @@ it too, except that they print a threshold as an inequality, with `format_thresh
     seconds_to_all < 1.5     under 1.5 s to all, in 95% of the runs, with rounds of 0.5 s
 
 A `Bound` is a parsed claim. It is about a growth rate (`grows`), a comparison with a `baseline`, or
-a numeric limit. A limit applies to the mean (`of_mean`), or must be met by the fraction `share` of
-the runs. `bound.keeps(x)` says whether the value x meets it, and `bound.cells` selects the
-configurations. A metric `is_share` if it is a fraction, and is a "run_share" if it is 0 or 1 in
-each run.
+a numeric limit. A limit applies to the mean (`applies_to_mean`), or must be met by the fraction
+`share` of the runs. `bound.is_met_by(x)` says whether the value x meets it, and `bound.cells`
+selects the configurations. A metric `is_share` if it is a fraction, and is a "run_share" if it is 0
+or 1 in each run.
 """
 
 import re
@@ -28,7 +28,7 @@ from testbed.experiment.expect.bound import Bound, get_limit_in_rounds, list_lim
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.spelling import join_or_count, join_words
 from testbed.summary.verdicts import wording
-from testbed.verdicts.bounds.claim_scope import FROM_SENDERS, SATURATED
+from testbed.verdicts.bounds.claim_scope import SATURATED, SENDER_TRACE_METRICS
 from testbed.verdicts.verdict import Verdict
 
 
@@ -63,8 +63,8 @@ _QUANTITIES = {
     "traffic_to_last": _Quantity("message{s}", "per host"),
     "added_core_packets": _Quantity("core packet{s}", "per multicast"),
     "core_mbit_per_second": _Quantity("core Mbit/s"),
-    figures.BUSIEST["router"]: _Quantity("packet{s}", "per round at busiest router"),
-    figures.BUSIEST["link"]: _Quantity("packet{s}", "per round on busiest link"),
+    figures.BUSIEST_LOAD_METRICS["router"]: _Quantity("packet{s}", "per round at busiest router"),
+    figures.BUSIEST_LOAD_METRICS["link"]: _Quantity("packet{s}", "per round on busiest link"),
     "rounds_second_half": _Quantity("round{s}", "from half to all"),
     "t_last": _Quantity("round{s}", "to last"),
     "seconds_to_arrival": _Quantity(_SECONDS, "to arrival", "mean"),
@@ -118,7 +118,7 @@ def word_claim(scopes: Sequence[Mapping[str, Any]], sizes: Sequence[int] = ()) -
         return ", ".join([_describe_comparison(bound), averaging, *qualifiers])
     if limits_share_of_runs(bound):
         return ", ".join([_describe_share_of_runs(bound), *qualifiers])
-    runs = averaging if bound.of_mean else f"in {_format_percent(bound.share)} of the runs"
+    runs = averaging if bound.applies_to_mean else f"in {_format_percent(bound.share)} of the runs"
     return ", ".join([_describe_numeric_bound(bound), runs, *qualifiers])
 
 
@@ -141,7 +141,7 @@ def format_threshold(scopes: Sequence[Mapping[str, Any]]) -> str:
         number = _format_percent(limit) if is_share else f"{limit:,.12g}"
         limits.append(f"{_SYMBOLS[word]} {bound.formula or number}")
     inequality = f"{' and '.join(limits)} {unit}".rstrip() if limits else "without a limit"
-    if not bound.of_mean:
+    if not bound.applies_to_mean:
         qualifiers.insert(0, f"in {_format_percent(bound.share)} of the runs")
     elif bound.metric in PERCENTILES:
         qualifiers.insert(0, _OF_PERCENTILE)
@@ -161,7 +161,7 @@ def _is_named_after_statistic(bound: Bound) -> bool:
 def limits_share_of_runs(bound: Bound) -> bool:
     """Returns whether a bound says in what fraction of the runs an event happens."""
     is_binary = traits(bound.metric).kind == "run_share"
-    return is_binary and not bound.of_mean and bound.keeps(0) != bound.keeps(1)
+    return is_binary and not bound.applies_to_mean and bound.is_met_by(0) != bound.is_met_by(1)
 
 
 def _list_qualifiers(bound: Bound, scopes: Sequence[Mapping[str, Any]]) -> Iterator[str]:
@@ -177,7 +177,7 @@ def _list_qualifiers(bound: Bound, scopes: Sequence[Mapping[str, Any]]) -> Itera
     if limits := sorted({end for scope in scopes for end in scope.get("time_limit_rounds") or ()}):
         span = _format_range([f"{round(each, 1):,.12g}" for each in limits])
         yield f"within the time limit of {span} {'round' if span == '1' else 'rounds'}"
-    if bound.metric in FROM_SENDERS:
+    if bound.metric in SENDER_TRACE_METRICS:
         yield "counted at the senders"
     if rounds := sorted({scope["round_s"] for scope in scopes if scope.get("round_s")}):
         yield f"with rounds of {_format_range([f'{each:.3g}' for each in rounds])} s"
@@ -228,10 +228,10 @@ def _describe_numeric_bound(bound: Bound) -> str:
 
 
 def _describe_share_of_runs(bound: Bound) -> str:
-    fraction = bound.share if bound.keeps(1) else 1 - bound.share
+    fraction = bound.share if bound.is_met_by(1) else 1 - bound.share
     relations = ("over", "under") if bound.strict else ("at least", "at most")
     event = " ".join([_name_metric(bound), *_name_cells(bound.cells, "for")])
-    return f"{event} in {relations[bound.keeps(0)]} {_format_percent(fraction)} of the runs"
+    return f"{event} in {relations[bound.is_met_by(0)]} {_format_percent(fraction)} of the runs"
 
 
 def _describe_comparison(bound: Bound) -> str:
@@ -271,13 +271,13 @@ def _name_metric(bound: Bound) -> str:
     if quantity := _find_quantity(bound):
         return quantity.format()
     names = _NAMES | _NAMES_IN_SECONDS
-    return names.get(bound.metric) or figures.figure(bound.metric).head
+    return names.get(bound.metric) or figures.make_figure(bound.metric).head
 
 
 def _name_without_unit(bound: Bound) -> str:
     """Returns the metric's name in words. It avoids a column heading with a converted unit, such as
     "kB sent per host"."""
-    is_scaled = figures.figure(bound.metric).factor != 1
+    is_scaled = figures.make_figure(bound.metric).factor != 1
     return bound.metric.replace("_", " ") if is_scaled else _name_metric(bound)
 
 
@@ -316,7 +316,7 @@ def describe_growth_test(verdict: Verdict) -> str:
     """For a claimed growth rate that holds, returns a note on the tested sizes and on the faster
     growth that the data rule out. Returns "" for other verdicts."""
     sizes = [f"{each['nodes']:,}" for each in verdict.details if each.get("is_tested")]
-    if not (sizes and verdict.verdict in wording.HELD):
+    if not (sizes and verdict.verdict in wording.HOLDING_VERDICTS):
         return ""
     excluded = verdict.details[0]["excluded_growth"]
     return f"the means at {join_words(sizes)} hosts exclude growth as fast as {excluded}"
@@ -331,6 +331,6 @@ def summarize_verdicts(verdicts: Sequence[Verdict]) -> Iterator[str]:
                 wording.word(same_outcome[0]),
                 [each.details[0]["series"] for each in same_outcome],
             )
-            verb = word if same_outcome[0].verdict in wording.HELD else f"is {word}"
+            verb = word if same_outcome[0].verdict in wording.HOLDING_VERDICTS else f"is {word}"
             clauses.append(f"{verb} for {join_or_count(names, 'series')}")
         yield f"{describe_claim(same_claim[0])}, {', and '.join(clauses)}"

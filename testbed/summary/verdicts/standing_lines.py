@@ -2,9 +2,9 @@
 decided it, and what to do next.
 
 A claim consists of *parts*, and each `row` is the verdict on one part under one set of conditions.
-The `title_parts` are those that the claim's main statement requires. A standing's `deciding`
-verdicts determine its result. Of these, `held` are the ones that hold, and `failed` are refuted or
-open (inconclusive).
+The `required_parts` are those that the claim's main statement requires. A standing's
+`deciding_verdicts` determine its result. Of these, `held` are the ones that hold, and `failed` are
+refuted or open (inconclusive).
 
 `own` is the name of a user's protocol that was tested in place of the lecture's. A verdict's
 `shown` is a sentence on what the runs showed. A verdict is `blocked` if its runs allow no
@@ -19,7 +19,7 @@ from typing import Any
 from testbed import spelling
 from testbed.summary.verdicts import wording
 from testbed.verdicts import claim_standing, more_runs_advice, size_series
-from testbed.verdicts.claim import ALL
+from testbed.verdicts.claim import WHOLE_CLAIM
 from testbed.verdicts.claim_standing import Standing
 from testbed.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, Verdict
 
@@ -33,7 +33,7 @@ def describe_standing(standing: Standing, *, brief: bool = False) -> str:
         text = "; ".join(claim_standing.explain_standing(standing)) or format_title(standing)
     else:
         why = (
-            ([ONE_SIZE] if standing.one_size else [])
+            ([ONE_SIZE] if standing.needs_more_sizes else [])
             if brief
             else explain_missing_verdict(standing)
         )
@@ -52,7 +52,7 @@ def format_title(standing: Standing) -> str:
         return standing.rows[0].statement
     parts = standing.claim.parts
     growth = [row for row in standing.held if row.part in parts and parts[row.part].needs_sizes]
-    growth = [r for r in growth if r.part in standing.title_parts and r.conditions.get("sizes")]
+    growth = [r for r in growth if r.part in standing.required_parts and r.conditions.get("sizes")]
     if not standing.holds:
         return standing.claim.title
     reliability_note = describe_reach_limit(standing)
@@ -70,7 +70,7 @@ def describe_reach_limit(standing: Standing) -> str:
     """Returns a note on the largest size for which 95% of the runs are shown to reach every host;
     "" if that is shown for all sizes, or for none."""
     rows = [row for row in standing.held if row.reach_shown_up_to and not row.from_model]
-    rows = [row for row in rows if row.part in standing.title_parts]
+    rows = [row for row in rows if row.part in standing.required_parts]
     rows = [row for row in rows if row.reach_shown_up_to < max(row.conditions["sizes"])]
     limit = min((row.reach_shown_up_to for row in rows), default=0)
     return f"95% reliability shown up to {limit:,} hosts" if limit else ""
@@ -117,22 +117,22 @@ def describe_partial_results(standing: Standing) -> list[str]:
 def explain_missing_verdict(standing: Standing) -> list[str]:
     """Returns the reasons why the claim as a whole has no verdict."""
     untested = [row for row in standing.rows if row.verdict == NOT_RUN]
-    # `ALL` marks a verdict on the whole claim, and `skipped` is the reason why a part was not
-    # tested.
+    # `WHOLE_CLAIM` marks a verdict on the whole claim, and `skipped` is the reason why a part was
+    # not tested.
     unmet_assumptions = [
-        row for row in untested if row.assumption and row.part in (ALL, *standing.missing)
+        row for row in untested if row.assumption and row.part in (WHOLE_CLAIM, *standing.missing)
     ]
     unmet_assumptions = [
         row for row in unmet_assumptions if not claim_standing.lacks_sizes(standing.claim, row)
     ]
     reasons = [row.skipped for row in unmet_assumptions[:1]]
-    if standing.one_size:
+    if standing.needs_more_sizes:
         return [*reasons, ONE_SIZE]
     if not (reasons or standing.held):
         return [row.skipped for row in untested[:1]]
     if reasons:
         return reasons
-    skipped = [row.skipped for row in untested if row.part in (ALL, *standing.missing)]
+    skipped = [row.skipped for row in untested if row.part in (WHOLE_CLAIM, *standing.missing)]
     return [": ".join(["the rest of the claim was not tested", *skipped[:1]])]
 
 
@@ -153,7 +153,7 @@ def list_detail_lines(standing: Standing) -> list[str]:
         return describe_other_constants(standing)
     stated = claim_standing.explain_standing(standing)
     rows = [row for row in standing.rows if not row.from_model and row.shown not in stated]
-    one_size = [ONE_SIZE] if standing.one_size else []
+    one_size = [ONE_SIZE] if standing.needs_more_sizes else []
     unstated = [reason for reason in list_reasons(standing) if reason not in stated]
     return [
         *list_findings(standing, rows),
@@ -187,7 +187,7 @@ def describe_other_constants(standing: Standing) -> list[str]:
             f"unlike the lecture's protocol: {_join_figure_and_reasons(row, row.reasons)}",
         )
         for row in standing.rows
-        if row.own and row.verdict == REFUTED and row not in standing.deciding
+        if row.own and row.verdict == REFUTED and row not in standing.deciding_verdicts
     ]
 
 

@@ -2,8 +2,8 @@
 
 A claim consists of *parts*, and each `row` is the verdict on one part under one set of conditions.
 A claim's *standing* is its overall result. It lists the verdicts that determine this result
-(`deciding`), and the parts that the claim's main statement requires (`title_parts`). A *bound* is a
-user's threshold, and its verdicts have the claim `BOUND`.
+(`deciding_verdicts`), and the parts that the claim's main statement requires (`required_parts`). A
+*bound* is a user's threshold, and its verdicts have the claim `BOUND`.
 
 A verdict's `evidence` says whether it was emulated or simulated, and its `margin` is the range of
 values for which the part holds. `own` is the name of a user's protocol that was tested in place of
@@ -43,7 +43,7 @@ SOURCE = {"emulated": "hosts"}
 
 OPEN = claim_standing.IS_OPEN
 
-HELD = (SUPPORTED, VERIFIED)
+HOLDING_VERDICTS = (SUPPORTED, VERIFIED)
 WORDS = {SUPPORTED: "holds", VERIFIED: "holds", INCONCLUSIVE: "open"}
 """The word that is displayed for each verdict. Files and `--json` use the stored values instead."""
 
@@ -148,7 +148,7 @@ def describe_measurement(row: Verdict, words: str) -> str:
 def summarize_part(row: Verdict, definition: Part | None) -> str:
     """Returns the line for a part that holds, see `Part.summary`; "" if it has none or does not
     hold."""
-    if definition is None or row.verdict not in HELD:
+    if definition is None or row.verdict not in HOLDING_VERDICTS:
         return ""
     if "{note}" in definition.summary and not row.notes:
         return ""
@@ -173,7 +173,7 @@ def format_means_by_size(row: Verdict) -> dict[str, str]:
 def explain_verdict(row: Verdict, definition: Part | None, name: str) -> str:
     """Returns sentences on what a verdict found. `name` distinguishes its part of the claim from
     the other parts."""
-    if row.verdict not in HELD or definition is None:
+    if row.verdict not in HOLDING_VERDICTS or definition is None:
         # `Part.says` is worded for a part that holds, and the reason may be another number.
         return " ".join(
             [f"{name}. {describe_measurement(row, '')}", *map(_make_sentence, row.reasons)]
@@ -230,7 +230,12 @@ def _describe_allowed_values(margin: Interval | None, number_format: str) -> str
 def word(row: Verdict) -> str:
     """Returns the verdict in a word, such as "holds" or "open". A user's protocol gets "kept" or
     "broken", or "differs" if only its constants or choice of targets differ from the lecture's."""
-    if row.own and row.p_refute <= ALPHA and not registry.standing([row]).deciding and row.runs:
+    if (
+        row.own
+        and row.p_refute <= ALPHA
+        and not registry.standing([row]).deciding_verdicts
+        and row.runs
+    ):
         return "differs"
     words = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"} if row.own else {}
     return (WORDS | words).get(row.verdict, row.verdict)
@@ -283,7 +288,7 @@ def _is_too_sparse_to_show(standing: Standing) -> bool:
     is_described = any(row.shown for row in rows)
     lacks_growth = any(row.part in parts and parts[row.part].needs_sizes for row in too_few)
     return bool(too_few) and not any(
-        (row.part in standing.title_parts and not lacks_growth)
+        (row.part in standing.required_parts and not lacks_growth)
         or row.verdict == REFUTED
         or row.assumption
         or is_described
@@ -336,7 +341,7 @@ def summarize_validation(rows: Sequence[Verdict]) -> str:
         if counts[one] or one in always_listed
     )
     answer = f"Of {len(standings)} claims about gossip, {', '.join(others)}, and {last}."
-    if any(each.deciding for each in standings) and not select_emulated(rows):
+    if any(each.deciding_verdicts for each in standings) and not select_emulated(rows):
         return f"{answer} No hosts were emulated."
     if count := claim_evidence.count_not_emulated(standings):
         verb = "are" if count > 1 else "is"

@@ -1,11 +1,11 @@
 """Estimates how many runs an open claim on a numeric limit needs, or how long they must be.
 
 A claim is *open* if its test is inconclusive. A `Bound` is a parsed claim, with the lower limit
-`least` and the upper limit `most`. `bound.keeps(x)` says whether x meets them. `bound.share` is the
-fraction of the runs that must do so. An `Arm` has the runs of one protocol under one set of
-conditions: all their `rows`, the `healthy` rows of the runs that are not void, and their settings
-in `cells`. A `Finding` is a test result, whose `doubts` say why it cannot confirm the claim. A
-`Flaw` is a reason why a measurement is unreliable.
+`least` and the upper limit `most`. `bound.is_met_by(x)` says whether x meets them. `bound.share` is
+the fraction of the runs that must do so. A `ComparableRuns` has the runs of one protocol under one
+set of conditions: all their `rows`, the `valid_runs`, which are not void, and their settings in
+`cells`. A `Finding` is a test result, whose `doubts` say why it cannot confirm the claim. A `Flaw`
+is a reason why a measurement is unreliable.
 """
 
 import math
@@ -30,7 +30,7 @@ from testbed.records.tables import RunTables
 from testbed.verdicts import more_runs_advice
 from testbed.verdicts.bounds.flaws import Flaw
 from testbed.verdicts.bounds.remedies import Change
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, Finding, Verdict
 
 _MAX_ESTIMATED_RUNS = 100_000
@@ -96,8 +96,7 @@ def _suggest_runs(bound: Bound, met: Proportion, runs: int) -> Change | None:
         return Change("Add runs", {"repeats": math.ceil(needed * runs / met.trials)})
     if needed > _MAX_ADVISED_RUNS_FOR_FRACTION:
         return None
-    # `RESERVE` is a safety factor on the estimate.
-    factor = more_runs_advice.RESERVE * needed / met.trials
+    factor = more_runs_advice.RUN_SAFETY_FACTOR * needed / met.trials
     return Change("Add runs", more_runs_advice.scale_settings({"repeats": runs}, factor))
 
 
@@ -117,13 +116,18 @@ def _suggest_starts(
 
 
 def advise_on_mean(
-    finding: Finding, bound: Bound, cell: Arm, values: pd.Series[float], samples: int, needed: float
+    finding: Finding,
+    bound: Bound,
+    cell: ComparableRuns,
+    values: pd.Series[float],
+    samples: int,
+    needed: float,
 ) -> tuple[Finding, Change | None]:
     """Adds to a finding that its independent `samples` are too few, and that about `needed` would
     decide it. Also returns the change that adds them; None if they are too many."""
     # A metric has one value per run, or one per batch of runs that were counted together.
     is_per_run = metrics.load(bound.metric).OF == "run"
-    runs = len(values) if is_per_run else len(cell.healthy)
+    runs = len(values) if is_per_run else len(cell.valid_runs)
     factor = max(needed / samples, SAFETY_FACTOR_FOR_MEAN)
     total = more_runs_advice.scale_settings({"repeats": cell.runs}, factor)
     sample, enough = f"{runs:,} {'runs' if runs > 1 else 'run'}", f"{total['repeats']:,}"
@@ -134,7 +138,9 @@ def advise_on_mean(
         sequential = more_runs_advice.scale_settings({"repeats": samples}, factor)
         enough = f"{sequential['repeats']:,} sequential runs"
         change = Change("Run them sequentially", {"concurrent": 1, **sequential})
-    goal = f"exclude {_name_rare_run(bound)}" if bound.keeps(values.mean()) else "refute the claim"
+    goal = (
+        f"exclude {_name_rare_run(bound)}" if bound.is_met_by(values.mean()) else "refute the claim"
+    )
     reason, finding = f"{sample} cannot {goal}", replace(finding, needed_runs=total["repeats"])
     if change.settings["repeats"] > _MAX_ADVISED_RUNS_FOR_MEAN:
         return replace(finding, doubts=(f"{reason}; about {enough} would",)), None
@@ -150,7 +156,7 @@ def explain_tie(bound: Bound, samples: Floats) -> Flaw:
     # that, so that the suggested claim limits single runs.
     per_run = can_limit_single_runs(bound.metric)
     has_run_values = per_run or metrics.load(bound.metric).OF == "run"
-    if not (has_run_values and all(map(bound.keeps, samples))):
+    if not (has_run_values and all(map(bound.is_met_by, samples))):
         return Flaw("the mean is too close to the limit to decide; claim a looser limit")
     claim = format_expect_argument(replace(bound, mean=False, per_run=per_run))
     change = Change("Limit single runs", {}, claim=claim, replaces=str(bound))

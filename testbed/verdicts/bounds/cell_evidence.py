@@ -4,8 +4,8 @@ These claims are growth rates and comparisons. The records become the fields `la
 and `comparisons` of the cell's row in the results table, where `user_claims` reads them.
 
 A `Bound` is a parsed claim. A `Flaw` is a reason why a measurement is unreliable, and an *obstacle*
-is a flaw that no runs of this cell could avoid. An `Arm` has the runs of one protocol under one set
-of conditions. The *horizon* is the time limit of a run.
+is a flaw that no runs of this cell could avoid. A `ComparableRuns` has the runs of one protocol
+under one set of conditions. The *horizon* is the time limit of a run.
 """
 
 from collections.abc import Iterator, Sequence
@@ -22,7 +22,7 @@ from testbed.experiment.expect.bound import has_numeric_limit, read_bounds
 from testbed.records.tables import RunTables
 from testbed.verdicts.bounds import cell_obstacles, claim_scope, reliability, remedies
 from testbed.verdicts.bounds.flaws import Bias, Flaw
-from testbed.verdicts.selection import Arm, arm_rows
+from testbed.verdicts.selection import ComparableRuns, arm_rows
 
 _INSTANT_HOPS = (
     "it forwards immediately, so it takes no time on links without delay; set access_delay_ms"
@@ -43,7 +43,7 @@ def list_entries(
     conditions = cell_conditions.read_conditions(tables)[cell]
     # The protocol that the testbed added for comparison with a user's program. A claim applies to
     # it only if the claim names it.
-    baseline = cell_obstacles.get_extra_protocol(tables)
+    baseline = cell_obstacles.get_program_baseline(tables)
     protocol, kind = conditions.protocol, conditions.run.kind
     bounds = [
         bound
@@ -65,7 +65,7 @@ def list_entries(
         if obstacle := cell_obstacles.find_obstacle(bound, tables, cell):
             flaws = [replace(obstacle, remedy=None)]  # its remedy is stored below, unchanged
         else:
-            flaws = [*reliability.find_flaws(bound, Arm(protocol, {}, runs), tables)]
+            flaws = [*reliability.find_flaws(bound, ComparableRuns(protocol, {}, runs), tables)]
         entry: dict[str, Any] = {
             "bound": str(bound),
             "metric": bound.metric,

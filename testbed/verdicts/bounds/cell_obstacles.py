@@ -18,7 +18,7 @@ from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import cell_choice, cell_conditions, spread, streams
 from testbed.analysis.queries.conditions import Conditions
-from testbed.experiment.expect.bound import SHARE, Bound, format_expect_argument
+from testbed.experiment.expect.bound import DEFAULT_RUN_FRACTION, Bound, format_expect_argument
 from testbed.experiment.expect.formulas import FormulaError
 from testbed.experiment.expect.metric_traits import CORE_TOTALS
 from testbed.experiment.expect.round_length import depends_on_round
@@ -51,7 +51,7 @@ def _explain_missing_rate(bound: Bound, cell: Conditions, batches: pd.DataFrame)
     return Flaw(reason, remedy=change_to_per_multicast(bound, total, packets))
 
 
-def get_extra_protocol(tables: RunTables) -> str:
+def get_program_baseline(tables: RunTables) -> str:
     """Returns the baseline protocol that ran for comparison with a user's program; "" if there is
     none, or if only one protocol ran."""
     baseline: str = tables.manifest.get("experiment", {}).get("baseline", "")
@@ -129,7 +129,7 @@ def find_missing_metric(bound: Bound, cell: Conditions) -> Flaw | None:
         change = Change("Measure the spread", settings, "latency", format_expect_argument(bound))
         return Flaw(f"{reason}, because they measure only the load", remedy=change)
     if bound.per_run and (cell.is_program or kind == "saturated"):
-        claim = format_expect_argument(replace(bound, per_run=False, share=SHARE))
+        claim = format_expect_argument(replace(bound, per_run=False, share=DEFAULT_RUN_FRACTION))
         change = Change("Test the mean", {}, claim=claim, replaces=str(bound))
         load = "a program's load" if cell.is_program else "a saturated load"
         return Flaw(f"{load} is measured only as a mean over the runs", remedy=change)
@@ -148,7 +148,7 @@ def find_missing_metric(bound: Bound, cell: Conditions) -> Flaw | None:
         change = Change("Test the stream", {}, claim=claim, replaces=str(bound))
         return Flaw(
             f"{reason}, because they are streams",
-            remedy=change if bound.most is None and not bound.of_mean else None,
+            remedy=change if bound.most is None and not bound.applies_to_mean else None,
         )
     if kind == "stream" and needs is spread.has_single_multicast:
         equivalent = _STREAM_METRICS.get(bound.metric)

@@ -7,10 +7,10 @@ still have grown in a longer run. A run that ended before a fault does not show 
 met under that fault.
 
 A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
-`bound.keeps(x)` says whether x meets them. In `rows`, `censored` marks a run that was stopped with
-deliveries missing, `died_out` marks a multicast that stopped spreading by itself, and
+`bound.is_met_by(x)` says whether x meets them. In `rows`, `censored` marks a run that was stopped
+with deliveries missing, `died_out` marks a multicast that stopped spreading by itself, and
 `faults_unplayed` counts the faults that had not begun. `noticed` is the fraction of the expected
-failure reports that hosts made. A run's end is `FIXED` if its length was set in advance.
+failure reports that hosts made. A run's end is `FIXED_DURATION` if its length was set in advance.
 """
 
 import math
@@ -43,7 +43,7 @@ EARLY_SENDS = "most_early_sends"
 STARTS = {"rounds_second_half": "rounds_to_half"}
 """For a time that does not start with the multicast, the metric that says when it starts."""
 _TO_LAST_DELIVERY = (
-    *outcomes.ARRIVAL_TIMES,
+    *outcomes.ARRIVAL_TIME_METRICS,
     *("traffic_to_last", "busiest_node", "last_hop", "most_hops", "longest_silence"),
 )
 """Metrics that can grow until the last host is reached."""
@@ -78,7 +78,7 @@ def mark_unfinished_runs(bound: Bound, rows: pd.DataFrame, tables: RunTables) ->
         cells = cell_conditions.read_conditions(tables)
         with_duration = [index for index, cell in cells.items() if cell.run.duration_s]
         has_fixed_length = (
-            rows["run"].map(outcomes.tabulate_outcomes(tables)["ended"]) == outcomes.FIXED
+            rows["run"].map(outcomes.tabulate_outcomes(tables)["ended"]) == outcomes.FIXED_DURATION
         )
         missing = (rows["noticed"] < 1) & (has_fixed_length | rows["cell"].isin(with_duration))
     else:
@@ -90,7 +90,7 @@ def flag_undecided_runs(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> 
     """Returns for each row of `metrics.per_run` whether the run ended too early to tell if it meets
     the bound."""
     lower_limits = find_lower_limits(bound, rows, tables)
-    met_before_fault = (rows["faults_unplayed"] > 0) & rows[bound.metric].map(bound.keeps)
+    met_before_fault = (rows["faults_unplayed"] > 0) & rows[bound.metric].map(bound.is_met_by)
     if bound.most is None:
         return met_before_fault | (lower_limits < (bound.least or 0))
     return met_before_fault | (lower_limits <= bound.most)
@@ -167,7 +167,7 @@ def find_time_limits(metric: str, rows: pd.DataFrame, tables: RunTables) -> list
         return []
     run = rows["run"]
     is_stopped = ~run.map(outcomes.ended_before_horizon(tables)) & ~cost_period.is_total(rows)
-    is_stopped &= run.map(outcomes.tabulate_outcomes(tables)["ended"]) != outcomes.FIXED
+    is_stopped &= run.map(outcomes.tabulate_outcomes(tables)["ended"]) != outcomes.FIXED_DURATION
     if _is_total(metric):
         is_stopped &= ~cost_period.is_cut_short(rows)
     # An emulated run is stopped some milliseconds after its horizon.

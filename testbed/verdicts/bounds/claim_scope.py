@@ -23,13 +23,13 @@ DURING_SPREAD = "measured during the spread"
 SATURATED = "once all hosts have the multicast"
 """The values of the JSON field `window`, which says when a metric was measured. Users' scripts
 compare them, so they must not change."""
-FROM_SENDERS = ("core_crossings_per_round", "core_peak_mbit_per_second")
+SENDER_TRACE_METRICS = ("core_crossings_per_round", "core_peak_mbit_per_second")
 """Metrics that are named after the core, but come from the senders' traces."""
 _STARTED_ONLY = "as a mean over the hosts that ran"
 _LIVE_ONLY = "among the live hosts"
 _LIVE_HOST_METRICS = ("residue", "coverage", "reached_all", "delivery_ratio")
 _REACHED_ONLY = "among the hosts that were reached"
-_REACHED_HOST_METRICS = (*outcomes.ARRIVAL_TIMES, "traffic_to_last")
+_REACHED_HOST_METRICS = (*outcomes.ARRIVAL_TIME_METRICS, "traffic_to_last")
 _CONNECTED_HOST_METRICS = (
     *(*_LIVE_HOST_METRICS, *_REACHED_HOST_METRICS, "sends_to_last_infection"),
     *("hosts_missed", "died_out", "atomicity", "final_delivery_ratio", "maelstrom_valid"),
@@ -68,7 +68,7 @@ def describe_scope(bound: Bound, tables: RunTables, index: int) -> dict[str, Any
 
 def is_rate(metric: str) -> bool:
     """Whether a metric is a load per round or second."""
-    return traits(metric).kind in ("rate", "peak") or metric in FROM_SENDERS
+    return traits(metric).kind in ("rate", "peak") or metric in SENDER_TRACE_METRICS
 
 
 def _describe_window(metric: str, tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
@@ -87,7 +87,7 @@ def _describe_load_period(
     metric: str, tables: RunTables, runs: pd.DataFrame, cell: Conditions
 ) -> str:
     """Returns the period over which a load was averaged, in the results table's words, or ""."""
-    if not cost_period.NETWORK_LOAD.fullmatch(metric) or cell.run.kind == "stream":
+    if not cost_period.NETWORK_LOAD_METRICS.fullmatch(metric) or cell.run.kind == "stream":
         return ""
     if metric == "core_crossings_per_round":
         return cost_period.SPREADING

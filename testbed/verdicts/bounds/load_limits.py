@@ -21,12 +21,16 @@ from testbed.records.tables import RunTables
 from testbed.verdicts import load_samples
 from testbed.verdicts.bounds import means, reliability, samples
 from testbed.verdicts.bounds.remedies import Change
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, Finding
 
 
 def evaluate_load(
-    bound: Bound, cell: Arm, tables: RunTables, statistics: Mapping[str, Any], alpha: float
+    bound: Bound,
+    cell: ComparableRuns,
+    tables: RunTables,
+    statistics: Mapping[str, Any],
+    alpha: float,
 ) -> tuple[Finding, Change | None]:
     """Returns the result of the test, and a change to the experiment if more runs alone would not
     decide it. A claim that begins with "mean" is tested on the results table's `statistics`.
@@ -69,7 +73,7 @@ def evaluate_load(
         rounds = fit_periods(conditions.run.rounds, conditions.timers, cell.rows["round_s"].min())
         length = {"rounds": rounds, "repeats": cell.runs}
     notes = finding.notes
-    if count > len(cell.healthy):
+    if count > len(cell.valid_runs):
         notes += (load_samples.SINGLE_RUN,)
     refutation = f"the mean was {mean.value:.4g}"
     if not bound.mean:
@@ -111,7 +115,7 @@ def _compute_p_values(
 ) -> tuple[float, float]:
     """Returns the p-values of support and of refutation, for the highest of `candidates` means."""
     if mean.se == 0:  # this includes a constant load that equals the limit
-        return (0.0, 1.0) if bound.keeps(mean.value) else (1.0, 0.0)
+        return (0.0, 1.0) if bound.is_met_by(mean.value) else (1.0, 0.0)
     low, high = means.get_allowed_range(bound)
     # The highest of many means tends to be too high, so `p_above` needs Bonferroni's correction.
     p_support = max(min(1.0, candidates * mean.p_above(low)), mean.p_below(high))
@@ -119,7 +123,9 @@ def _compute_p_values(
     return p_support, p_refute
 
 
-def _collect_samples(metric: str, cell: Arm, tables: RunTables) -> tuple[list[float], str, int]:
+def _collect_samples(
+    metric: str, cell: ComparableRuns, tables: RunTables
+) -> tuple[list[float], str, int]:
     """Returns the samples of a load, the name of the measured core, link or router, and the number
     of candidates among which it was the busiest (1 unless the metric is `busiest_*`)."""
     if not metric.startswith("busiest"):

@@ -5,10 +5,10 @@ that the sample lacks, with values up to a cap. Without a cap, no number of runs
 upper limit. Loads have Student's t-test instead; see `is_load`.
 
 A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
-`bound.keeps(x)` says whether x meets them. An `Arm` has the runs of one protocol under one set of
-conditions: all their `rows`, the `healthy` rows of the runs that are not void, and their settings
-in `cells`. A `Finding` is a test result. Its `blocks` are reasons against any verdict, and its
-`doubts` are reasons why the claim can be refuted but not confirmed.
+`bound.is_met_by(x)` says whether x meets them. A `ComparableRuns` has the runs of one protocol
+under one set of conditions: all their `rows`, the `valid_runs`, which are not void, and their
+settings in `cells`. A `Finding` is a test result. Its `blocks` are reasons against any verdict, and
+its `doubts` are reasons why the claim can be refuted but not confirmed.
 """
 
 import math
@@ -39,7 +39,7 @@ from testbed.verdicts.bounds import (
 )
 from testbed.verdicts.bounds.flaws import IGNORED_RATES, Bias, Flaw
 from testbed.verdicts.bounds.remedies import Change, change_metric
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, Finding
 
 _MIN_CAP_ROUNDS = 40
@@ -64,7 +64,7 @@ def is_load(metric: str, cell: Conditions) -> bool:
     """Returns whether a metric is a load per round or second, or is counted for a program's batches
     of multicasts. Each sample is then already a mean over many rounds or runs."""
     is_rate = traits(metric).kind == "rate" or traits(metric).is_per_round
-    if is_rate or metric in claim_scope.FROM_SENDERS or cell.run.kind == "saturated":
+    if is_rate or metric in claim_scope.SENDER_TRACE_METRICS or cell.run.kind == "saturated":
         return True
     return cell.is_program and metrics.load(metric).OF == "batch"
 
@@ -72,12 +72,14 @@ def is_load(metric: str, cell: Conditions) -> bool:
 def needs_fixed_sample(bound: Bound, cell: Conditions) -> bool:
     """Returns whether a claim has a binomial, Welch's or Student's test in a cell. Their error
     rates rise if the number of runs depends on the data."""
-    if bound.baseline or not bound.of_mean:
+    if bound.baseline or not bound.applies_to_mean:
         return True
     return not (bound.grows or bound.metric in PERCENTILES) and is_load(bound.metric, cell)
 
 
-def evaluate_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Change | None]:
+def evaluate_mean(
+    bound: Bound, cell: ComparableRuns, tables: RunTables
+) -> tuple[Finding, Change | None]:
     """Returns the result of the test, and a change to the experiment that would decide it, or
     None."""
     finding = start_finding(bound, cell, tables)
@@ -91,8 +93,8 @@ def evaluate_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, 
     # `omitted` is the time that it may lack, because virtual time ignores the links' rates.
     lateness = lateness_by_row = pd.Series(0.0, values.index)
     if bound.metric in cell.rows:
-        lateness_by_row = timing_errors.find_lateness(bound.metric, cell.healthy, tables)
-        lateness = lateness_by_row.set_axis(cell.healthy["run"])[values.index]
+        lateness_by_row = timing_errors.find_lateness(bound.metric, cell.valid_runs, tables)
+        lateness = lateness_by_row.set_axis(cell.valid_runs["run"])[values.index]
     measured = Estimate(mean, math.nan)
     finding = replace(finding, measured=measured, refutation=f"the mean was {mean:.4g}")
     omitted = omitted_delay.find_omitted_delays(tables, bound.metric, values.index.to_series())
@@ -103,16 +105,18 @@ def evaluate_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, 
         return tested, None
     if flaw := reliability.check_receivers(cell):
         return replace(finding, blocks=(flaw.reason,)), None
-    if tested.p_support > ALPHA and bound.keeps(mean) != bound.keeps(mean - lateness.mean()):
+    if tested.p_support > ALPHA and bound.is_met_by(mean) != bound.is_met_by(
+        mean - lateness.mean()
+    ):
         late_runs = lateness_by_row[lateness_by_row > 0]
-        reason = timing_errors.explain_lateness(bound, late_runs, cell.healthy, tables)
+        reason = timing_errors.explain_lateness(bound, late_runs, cell.valid_runs, tables)
         return replace(finding, blocks=(reason,)), None
-    if tested.p_support > ALPHA and bound.keeps(mean) != bound.keeps(mean + omitted.mean()):
+    if tested.p_support > ALPHA and bound.is_met_by(mean) != bound.is_met_by(mean + omitted.mean()):
         return replace(finding, blocks=(IGNORED_RATES.reason,)), IGNORED_RATES.remedy
     return tested, change
 
 
-def start_finding(bound: Bound, cell: Arm, tables: RunTables) -> Finding:
+def start_finding(bound: Bound, cell: ComparableRuns, tables: RunTables) -> Finding:
     """Returns the finding on a mean before its test. It has the same conditions and notes as a
     finding on single runs."""
     allowed = get_allowed_range(bound)
@@ -153,9 +157,11 @@ def explain_missing_mean(
     return replace(finding, blocks=finding.blocks or (reason,)), None
 
 
-def check_unfinished_values(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
+def check_unfinished_values(
+    bound: Bound, cell: ComparableRuns, tables: RunTables
+) -> Iterator[Flaw]:
     """Yields the flaws of a mean that includes infinite values, or runs that ended too early."""
-    rows = censoring.mark_unfinished_runs(bound, cell.healthy, tables)
+    rows = censoring.mark_unfinished_runs(bound, cell.valid_runs, tables)
     is_short, bias = cost_period.is_cut_short(rows) & display(bound.metric).cost, Bias.TOO_LOW
     if bound.metric in rows and len(rows):
         is_short = censoring.find_lower_limits(bound, rows, tables).notna()
@@ -172,20 +178,20 @@ def check_unfinished_values(bound: Bound, cell: Arm, tables: RunTables) -> Itera
         flaw = advice.explain_early_end(bound, rows[is_short], count, len(rows), tables)
         yield replace(flaw, bias=bias)
     if rows["faults_unplayed"].any():  # some runs ended before a fault began
-        yield Flaw(reliability.BEFORE_FAULT, Bias.UNREPRESENTATIVE)
+        yield Flaw(reliability.ENDED_BEFORE_FAULT, Bias.UNREPRESENTATIVE)
 
 
-def _collect_values(metric: str, cell: Arm, tables: RunTables) -> pd.Series[float]:
+def _collect_values(metric: str, cell: ComparableRuns, tables: RunTables) -> pd.Series[float]:
     """Returns the metric's value in each valid run or batch that has one. The index is the number
     of the run, or of the batch's first run."""
     if metrics.load(metric).OF == "batch":
         rows, key = reliability.select_batches(cell, tables), "first_run"
     else:
-        rows, key = outcomes.blank_runs_without_multicast(cell.healthy), "run"
+        rows, key = outcomes.blank_runs_without_multicast(cell.valid_runs), "run"
     return rows.reindex(columns=[key, metric]).set_index(key)[metric].dropna().astype(float)
 
 
-def collect_samples(metric: str, cell: Arm, tables: RunTables) -> Floats:
+def collect_samples(metric: str, cell: ComparableRuns, tables: RunTables) -> Floats:
     """Returns the independent samples of a metric of runs or batches."""
     return _average_draws(_collect_values(metric, cell, tables), tables)
 
@@ -196,7 +202,7 @@ def _average_draws(values: pd.Series[float], tables: RunTables) -> Floats:
     return np.asarray(values.groupby(draws).mean(), float)
 
 
-def _find_extremes(bound: Bound, cell: Arm, values: Floats) -> Interval:
+def _find_extremes(bound: Bound, cell: ComparableRuns, values: Floats) -> Interval:
     """Returns the lowest and the highest value that the test allows for in an unseen run. The
     second is the cap."""
     conditions = cell.cells[0]
@@ -218,7 +224,7 @@ def _find_extremes(bound: Bound, cell: Arm, values: Floats) -> Interval:
 def evaluate_values(
     finding: Finding,
     bound: Bound,
-    cell: Arm,
+    cell: ComparableRuns,
     tables: RunTables,
     values: pd.Series[float],
     lateness: pd.Series[float],
@@ -257,14 +263,14 @@ def _test_limits(
     # For each one-sided limit, `worse` and `better` are the samples at their least and most
     # favourable. `best` and `worst` are the extremes that any run could have.
     for side, limit, worse, better, best, worst in sides:
-        if side.keeps(best) == side.keeps(worst):  # no run can be on the other side
-            met.append(_TestResult(0.0, 0) if side.keeps(best) else _TestResult(1.0))
-            violated.append(_TestResult(float(side.keeps(best))))
+        if side.is_met_by(best) == side.is_met_by(worst):  # no run can be on the other side
+            met.append(_TestResult(0.0, 0) if side.is_met_by(best) else _TestResult(1.0))
+            violated.append(_TestResult(float(side.is_met_by(best))))
             continue
         # If the limit equals an extreme, no run can lie beyond it. A single run that differs from
         # the limit then proves that the mean differs too.
-        is_met = limit == worst and any(map(side.keeps, worse))
-        is_violated = limit == best and not all(map(side.keeps, better))
+        is_met = limit == worst and any(map(side.is_met_by, worse))
+        is_violated = limit == best and not all(map(side.is_met_by, better))
         met.append(_TestResult(0.0, 0) if is_met else _apply_betting_test(worse, limit, worst, 1))
         violated.append(
             _TestResult(0.0)
@@ -286,12 +292,12 @@ def _apply_betting_test(values: Floats, limit: float, worst: float, tests: int) 
     return _TestResult(p, betting.estimate_runs(values, limit, worst, ALPHA / tests))
 
 
-def suggest_median(bound: Bound, cell: Arm, tables: RunTables) -> tuple[str, ...]:
+def suggest_median(bound: Bound, cell: ComparableRuns, tables: RunTables) -> tuple[str, ...]:
     """Returns a note if the same limit on the median is likely to hold; otherwise nothing."""
     if metrics.load(bound.metric).OF != "run" or traits(bound.metric).kind == "run_share":
         return ()
     median = _collect_values(bound.metric, cell, tables).median()
-    if len(list_limits(bound)) > 1 or not bound.keeps(median):
+    if len(list_limits(bound)) > 1 or not bound.is_met_by(median):
         return ()
     claim = format_expect_argument(replace(bound, mean=False))
     return (f'the claim "median {claim}" may need fewer runs',)

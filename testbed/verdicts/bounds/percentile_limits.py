@@ -7,11 +7,11 @@ limit, and `capacity` is the most deliveries that a run can have. The mean score
 `allowed` exactly if the pooled fraction of late deliveries is, and the module `means` tests that. A
 run with `capacity` deliveries scores its own fraction.
 
-A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`. An `Arm` has
-the runs of one protocol under one set of conditions: all their `rows`, the `healthy` rows of the
-runs that are not void, and their settings in `cells`. A `Finding` is a test result. Its `blocks`
-are reasons against any verdict, and its `doubts` are reasons why the claim can be refuted but not
-confirmed.
+A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`. A
+`ComparableRuns` has the runs of one protocol under one set of conditions: all their `rows`, the
+`valid_runs`, which are not void, and their settings in `cells`. A `Finding` is a test result. Its
+`blocks` are reasons against any verdict, and its `doubts` are reasons why the claim can be refuted
+but not confirmed.
 """
 
 import math
@@ -31,12 +31,12 @@ from testbed.records.tables import RunTables
 from testbed.verdicts.bounds import means, reliability
 from testbed.verdicts.bounds.flaws import IGNORED_RATES, Flaw
 from testbed.verdicts.bounds.remedies import Change
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, Finding
 
 
 def evaluate_percentile(
-    bound: Bound, cell: Arm, tables: RunTables
+    bound: Bound, cell: ComparableRuns, tables: RunTables
 ) -> tuple[Finding, Change | None]:
     """Returns the result of the test, and a change to the experiment that would decide it, or None.
     The bound must have a single limit."""
@@ -45,7 +45,7 @@ def evaluate_percentile(
     if flaw := reliability.check_receivers(cell):
         return replace(finding, blocks=(flaw.reason,)), None
     latencies = arrival_times.tabulate_latencies(tables)
-    latencies = latencies[latencies["run"].isin(cell.healthy["run"])]
+    latencies = latencies[latencies["run"].isin(cell.valid_runs["run"])]
     if latencies.empty:
         return finding, None
     fraction, runs = PERCENTILES[bound.metric].fraction, latencies["run"]
@@ -109,11 +109,11 @@ def _may_spare_a_run(cell: Conditions) -> bool:
     """Returns whether a fault may reduce the number of expected deliveries in most runs, but not in
     a rare one. That is so if it may kill a stream's source at random, or may not occur at all."""
     for fault in cell.faults:
-        # With the `policy` "any", a fault on nodes (not `of_network`) may hit a source.
-        may_stop_source = fault.policy == "any" and not fault.record.of_network
+        # With the `policy` "any", a fault on nodes (not `acts_on_packets`) may hit a source.
+        may_stop_source = fault.policy == "any" and not fault.record.acts_on_packets
         if cell.run.kind == "stream" and may_stop_source and not fault.follows_source:
             return True
-        if fault.by_chance or fault.at_infected is not None:
+        if fault.may_be_absent or fault.at_infected is not None:
             return True
     return False
 
@@ -124,7 +124,7 @@ def _flag_violations(bound: Bound, seconds: pd.Series[float]) -> pd.Series[bool]
     return is_beyond.mask(np.isclose(seconds, limit, rtol=1e-12, atol=0), bound.strict)
 
 
-def _explain_unknown(bound: Bound, cell: Arm, unknown: pd.DataFrame) -> Flaw:
+def _explain_unknown(bound: Bound, cell: ComparableRuns, unknown: pd.DataFrame) -> Flaw:
     """Says why the `unknown` deliveries may be on either side of the limit, and what helps."""
     if np.isfinite(unknown["seconds"]).all():
         return Flaw(f"polling may have delayed deliveries across the limit; {polling.REMEDY}")
@@ -134,5 +134,7 @@ def _explain_unknown(bound: Bound, cell: Arm, unknown: pd.DataFrame) -> Flaw:
     change = Change("Let them run longer", settings)
     if run.duration_s:
         change = change._replace(settings={"duration_s": run.duration_s + limit_s})
-    reason = f"{unknown['run'].nunique()} of {len(cell.healthy)} runs ended too early for a verdict"
+    reason = (
+        f"{unknown['run'].nunique()} of {len(cell.valid_runs)} runs ended too early for a verdict"
+    )
     return Flaw(f"{reason}; raise {' and '.join(change.settings)}", remedy=change)

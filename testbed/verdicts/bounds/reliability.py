@@ -3,8 +3,8 @@
 Numeric limits, comparisons and growth rates use the same checks. Each `Flaw` states the direction
 of its bias. For example, a load that can only be too low still refutes an upper limit.
 
-A cell's runs are passed as an `Arm` (the runs of one protocol under one set of conditions). Its
-`blocks` are the reasons that rule out any verdict, such as too many void runs.
+A cell's runs are passed as a `ComparableRuns` (the runs of one protocol under one set of
+conditions). Its `blocks` are the reasons that rule out any verdict, such as too many void runs.
 """
 
 import math
@@ -30,10 +30,10 @@ from testbed.verdicts import load_samples
 from testbed.verdicts.bounds import censoring, claim_scope, remedies
 from testbed.verdicts.bounds.flaws import Bias, Flaw
 from testbed.verdicts.bounds.remedies import Change
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.user_protocols import list_payload_blocks
 
-BEFORE_FAULT = "some runs ended before their fault; schedule it earlier"
+ENDED_BEFORE_FAULT = "some runs ended before their fault; schedule it earlier"
 _FULL_LINK = "a congested link may have capped the load; raise its rate or queue size"
 _EARLY_COUNT = (
     "the routers counted packets that were still queued on a congested link; run the "
@@ -46,13 +46,13 @@ _BURST_S = 0.005
 """Packets that are sent within this time may arrive together, because of the scheduler."""
 
 
-def find_flaws(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
+def find_flaws(bound: Bound, cell: ComparableRuns, tables: RunTables) -> Iterator[Flaw]:
     """Yields the reasons why a cell's figure for a claim is unreliable, the most serious first."""
     index = int(cell.rows["cell"].iloc[0])
     conditions = cell_conditions.read_conditions(tables)[index]
     for reason in (*list_payload_blocks([tables], cell.protocol), *cell.blocks(least=1)):
-        yield Flaw(reason, Bias.UNKNOWN, remedies.suggest_skipping_clock(conditions, cell.rows))
-    if (bound.of_mean or not has_numeric_limit(bound)) and not cell.blocks(least=1):
+        yield Flaw(reason, Bias.UNKNOWN, remedies.suggest_virtual_time(conditions, cell.rows))
+    if (bound.applies_to_mean or not has_numeric_limit(bound)) and not cell.blocks(least=1):
         yield from check_abandoned_runs(cell.rows)
     if bound.metric not in metrics.names() or (
         bound.metric == censoring.EARLY_SENDS and has_numeric_limit(bound)
@@ -60,9 +60,9 @@ def find_flaws(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
         return
     is_rate = claim_scope.is_rate(bound.metric)
     if not has_numeric_limit(bound):
-        yield from check_unfinished_runs(bound.metric, cell.healthy)
+        yield from check_unfinished_runs(bound.metric, cell.valid_runs)
     if conditions.run.kind == "saturated" and len(tables.batches):
-        if is_rate or bound.of_mean:
+        if is_rate or bound.applies_to_mean:
             yield from _check_saturated_load(bound, cell, tables, index)
     elif timer := _find_omitted_timer(bound.metric, cell, tables, index):
         during_spread = is_rate and conditions.run.kind == "dissemination"
@@ -71,7 +71,9 @@ def find_flaws(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
     yield from _check_congestion(bound, cell, tables, index)
 
 
-def _check_congestion(bound: Bound, cell: Arm, tables: RunTables, index: int) -> Iterator[Flaw]:
+def _check_congestion(
+    bound: Bound, cell: ComparableRuns, tables: RunTables, index: int
+) -> Iterator[Flaw]:
     """Yields a flaw if a congested link may have distorted a load."""
     is_rate = claim_scope.is_rate(bound.metric)
     is_counted_by_routers = metrics.load(bound.metric).OF == "batch"
@@ -90,7 +92,7 @@ def _check_congestion(bound: Bound, cell: Arm, tables: RunTables, index: int) ->
         yield Flaw(f"{_FULL_LINK}, or round_s", Bias.TOO_LOW, Change("Measure it again", longer))
 
 
-def _find_omitted_timer(metric: str, cell: Arm, tables: RunTables, index: int) -> str:
+def _find_omitted_timer(metric: str, cell: ComparableRuns, tables: RunTables, index: int) -> str:
     """Describes a timer whose packets belong to a load, but that had not fired; "" if there is
     none. A later timer adds nothing to a count that ends at the last delivery."""
     is_rate = claim_scope.is_rate(metric)
@@ -99,7 +101,7 @@ def _find_omitted_timer(metric: str, cell: Arm, tables: RunTables, index: int) -
     timer = independent_runs.find_unfired_timer(tables, index)
     if timer and not is_rate:
         conditions = cell_conditions.read_conditions(tables)[index]
-        planned_end = cost_period.find_planned_end(tables, cell.healthy, conditions)
+        planned_end = cost_period.find_planned_end(tables, cell.valid_runs, conditions)
         if planned_end == cost_period.LAST_DELIVERY:
             return ""
     return timer
@@ -119,9 +121,9 @@ def check_abandoned_runs(rows: pd.DataFrame) -> Iterator[Flaw]:
         yield Flaw(reason)
 
 
-def check_receivers(cell: Arm) -> Flaw | None:
+def check_receivers(cell: ComparableRuns) -> Flaw | None:
     """Returns a flaw if the source was alone in every run, which would meet a limit trivially."""
-    hosts = cell.healthy["hosts_reached"] + cell.healthy["hosts_missed"]
+    hosts = cell.valid_runs["hosts_reached"] + cell.valid_runs["hosts_missed"]
     if (hosts < min(2, *cell.sizes)).all():
         return Flaw("no run had a receiver that was up and connected")
     return None
@@ -147,13 +149,15 @@ def explain_unfired_timer(bound: Bound, timer: str, rounds: int, *, during_sprea
     return Flaw(f"{timer}, and the runs ended before that", Bias.TOO_LOW, change, timer)
 
 
-def select_batches(cell: Arm, tables: RunTables) -> pd.DataFrame:
+def select_batches(cell: ComparableRuns, tables: RunTables) -> pd.DataFrame:
     """Returns the cell's rows of `load_samples.annotate_batches` that are not void."""
     batches = load_samples.annotate_batches(tables)
     return batches[batches["cell"].isin(cell.rows["cell"]) & ~batches["voided"].astype(bool)]
 
 
-def _check_saturated_load(bound: Bound, cell: Arm, tables: RunTables, index: int) -> Iterator[Flaw]:
+def _check_saturated_load(
+    bound: Bound, cell: ComparableRuns, tables: RunTables, index: int
+) -> Iterator[Flaw]:
     # The column `load_omissions` applies only to the core's packets.
     batches = select_batches(cell, tables).drop(columns="load_omissions")
     is_peak = traits(bound.metric).kind == "peak"
@@ -163,11 +167,11 @@ def _check_saturated_load(bound: Bound, cell: Arm, tables: RunTables, index: int
         batches = load_samples.mark_metric_omissions(tables, batches, bound.metric)
     for omission in load_samples.list_omissions(batches):
         # Saturated runs omit the packets that are sent only while a multicast is still spreading.
-        bias = Bias.TOO_LOW if omission.needs_spread else Bias.UNREPRESENTATIVE
+        bias = Bias.TOO_LOW if omission.needs_per_multicast_count else Bias.UNREPRESENTATIVE
         if omission.blocks:
             # Later rounds may have a higher peak, but they cannot undo the one that was seen.
             bias = Bias.TOO_LOW if is_peak and has_numeric_limit(bound) else Bias.UNKNOWN
-        if bound.of_mean or bias is not Bias.UNREPRESENTATIVE:
+        if bound.applies_to_mean or bias is not Bias.UNREPRESENTATIVE:
             yield Flaw(omission.reason, bias, _suggest_load_remedy(bound, index, batches, tables))
 
 
@@ -187,7 +191,7 @@ def _suggest_load_remedy(
     return Change("Measure it again", settings) if settings else None
 
 
-def _may_fill_link(tables: RunTables, cell: Arm, *, is_rate: bool) -> bool:
+def _may_fill_link(tables: RunTables, cell: ComparableRuns, *, is_rate: bool) -> bool:
     """Returns whether a link may have capped a rate, or kept packets out of a total. Without
     recorded sends, only the counters of the links between routers show it."""
     index, round_s = int(cell.rows["cell"].iloc[0]), cell.rows["round_s"].min()
@@ -207,8 +211,8 @@ def _may_fill_link(tables: RunTables, cell: Arm, *, is_rate: bool) -> bool:
     return _has_link_backlog(tables, index)
 
 
-def _has_host_backlog(tables: RunTables, cell: Arm) -> bool:
-    return bool(outcomes.tabulate_outcomes(tables)["backlog_bytes"][cell.healthy["run"]].any())
+def _has_host_backlog(tables: RunTables, cell: ComparableRuns) -> bool:
+    return bool(outcomes.tabulate_outcomes(tables)["backlog_bytes"][cell.valid_runs["run"]].any())
 
 
 def _has_link_backlog(tables: RunTables, index: int) -> bool:

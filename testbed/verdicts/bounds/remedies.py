@@ -50,7 +50,9 @@ def exceed_recorded_runs(change: Change, recorded: int) -> Change:
     first runs may ask for fewer, and then an extension would do nothing."""
     if not change.only_adds_runs or change.settings["repeats"] > recorded:
         return change
-    more = more_runs_advice.scale_settings({"repeats": recorded}, more_runs_advice.RESERVE)
+    more = more_runs_advice.scale_settings(
+        {"repeats": recorded}, more_runs_advice.RUN_SAFETY_FACTOR
+    )
     return change._replace(settings=more)
 
 
@@ -76,7 +78,7 @@ def change_to_per_multicast(
     if metrics.load(bound.metric).UNIT.startswith(("bytes", "Mbit")):
         action = "Test a different claim, on packets per multicast instead of bytes"
     if has_numeric_limit(bound):
-        if bound.formula or not (new_bound.of_mean and 0 < packets < math.inf):
+        if bound.formula or not (new_bound.applies_to_mean and 0 < packets < math.inf):
             return None
         factor = _SPREAD_ROUNDS * packets
         least, most = _scale_limit(bound.least, factor), _scale_limit(bound.most, factor)
@@ -114,7 +116,7 @@ def find_total_for_rate(metric: str) -> str:
     return ""
 
 
-def suggest_skipping_clock(cell: Conditions, runs: pd.DataFrame) -> Change | None:
+def suggest_virtual_time(cell: Conditions, runs: pd.DataFrame) -> Change | None:
     """Returns the change to virtual time if some of a cell's runs are void because the machine was
     too slow. Returns None for an external program, and for a cell that already uses virtual
     time."""

@@ -5,9 +5,9 @@ outcome is unknown, for example because it ended too early, counts against the v
 has no value of the metric for another reason is excluded, and a note counts it.
 
 A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
-`bound.keeps(x)` says whether x meets them. `bound.share` is the fraction of the runs that must do
-so. An `Arm` has the runs of one protocol under one set of conditions: all their `rows`, the
-`healthy` rows of the runs that are not void, and their settings in `cells`. A `Finding` is a test
+`bound.is_met_by(x)` says whether x meets them. `bound.share` is the fraction of the runs that must
+do so. A `ComparableRuns` has the runs of one protocol under one set of conditions: all their
+`rows`, the `valid_runs`, which are not void, and their settings in `cells`. A `Finding` is a test
 result. Its `blocks` are reasons against any verdict, and its `doubts` are reasons why the claim can
 be refuted but not confirmed.
 """
@@ -35,7 +35,7 @@ from testbed.verdicts.bounds import (
 )
 from testbed.verdicts.bounds.flaws import IGNORED_RATES, Flaw
 from testbed.verdicts.bounds.remedies import Change
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, BOUND, Finding
 
 
@@ -67,14 +67,14 @@ class _Runs:
 
 
 def evaluate_runs(
-    bound: Bound, cell: Arm, tables: RunTables, alpha: float = ALPHA
+    bound: Bound, cell: ComparableRuns, tables: RunTables, alpha: float = ALPHA
 ) -> tuple[Finding, Change | None]:
     """Returns the result of the test at the error rate `alpha`, and a change to the experiment that
     would decide it, or None."""
     [nodes] = cell.sizes
     conditions = cell_conditions.read_conditions(tables)[samples.get_cell_index(cell)]
     runs = _classify_runs(bound, cell, tables)
-    met = Proportion(sum(map(bound.keeps, runs.known_values)), len(runs.known_values))
+    met = Proportion(sum(map(bound.is_met_by, runs.known_values)), len(runs.known_values))
 
     # The undecided runs are the slow ones, so they cannot be left out. A verdict must hold however
     # they would have ended, and it reports the fraction that is least favourable to it.
@@ -142,8 +142,8 @@ def evaluate_runs(
     return finding, change
 
 
-def _classify_runs(bound: Bound, cell: Arm, tables: RunTables) -> _Runs:
-    valid = censoring.mark_unfinished_runs(bound, cell.healthy, tables)
+def _classify_runs(bound: Bound, cell: ComparableRuns, tables: RunTables) -> _Runs:
+    valid = censoring.mark_unfinished_runs(bound, cell.valid_runs, tables)
     no_rows = valid.iloc[:0]
     with_value = valid.dropna(subset=bound.metric) if bound.metric in valid else no_rows
     if with_value.empty:
@@ -166,7 +166,7 @@ def _classify_runs(bound: Bound, cell: Arm, tables: RunTables) -> _Runs:
 
 
 def _explain_undecided_runs(
-    bound: Bound, runs: _Runs, cell: Arm, tables: RunTables
+    bound: Bound, runs: _Runs, cell: ComparableRuns, tables: RunTables
 ) -> Iterator[Flaw]:
     yield from reliability.check_unfinished_runs(bound.metric, runs.valid)
     yield from reliability.check_abandoned_runs(cell.rows)
@@ -201,7 +201,7 @@ def _qualify_bound(bound: Bound, cost_until: str) -> tuple[str, list[str]]:
     if cost_until:
         statement += f" {cost_period.format_count_end(cost_until)}"
         notes.append(cost_period.format_count_note(cost_until))
-    if bound.metric in claim_scope.FROM_SENDERS:
+    if bound.metric in claim_scope.SENDER_TRACE_METRICS:
         statement += " as sent"
         notes.append("this is counted at the senders, not at the core")
     return statement, notes
@@ -210,7 +210,7 @@ def _qualify_bound(bound: Bound, cost_until: str) -> tuple[str, list[str]]:
 def _describe_violations(bound: Bound, values: Iterable[float]) -> str:
     """Returns the end of a sentence on the values that violate a bound, such as ", with 9 to
     12"."""
-    violating = sorted(value for value in values if not bound.keeps(value))
+    violating = sorted(value for value in values if not bound.is_met_by(value))
     phrases = []
     if finite := [*filter(math.isfinite, violating)]:
         ends = dict.fromkeys(f"{value:.4g}" for value in (finite[0], finite[-1]))
@@ -220,10 +220,12 @@ def _describe_violations(bound: Bound, values: Iterable[float]) -> str:
     return f", {' or '.join(phrases)}" if phrases else ""
 
 
-def measure_percentiles(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[list[float | None]]:
+def measure_percentiles(
+    bound: Bound, cell: ComparableRuns, tables: RunTables
+) -> Iterator[list[float | None]]:
     """Yields the rank and the value of each percentile of the runs that a bound limits, such as the
     95th for an upper limit and the 5th for a lower one. An infinite value becomes None."""
-    valid = censoring.mark_unfinished_runs(bound, cell.healthy, tables)
+    valid = censoring.mark_unfinished_runs(bound, cell.valid_runs, tables)
     values = sorted(valid[bound.metric].dropna())
     count = max(1, math.ceil(round(bound.share * len(values), 9)))
     sides = (

@@ -4,9 +4,10 @@ Cells with equal conditions are pooled, except for a mean, because each cell has
 the results table. A script can save several kinds of run under equal conditions, such as single
 multicasts and streams, and these are never pooled.
 
-A `Bound` is a parsed claim, and `bound.mean` says that it limits a mean. An `Arm` has the runs of
-one protocol under one set of conditions, with their measurements in `rows` and their settings in
-`cells`. The `kind` of a run is "dissemination" (one multicast), "stream" or "saturated".
+A `Bound` is a parsed claim, and `bound.mean` says that it limits a mean. A `ComparableRuns` has the
+runs of one protocol under one set of conditions, with their measurements in `rows` and their
+settings in `cells`. The `kind` of a run is "dissemination" (one multicast), "stream" or
+"saturated".
 """
 
 from collections.abc import Sequence
@@ -20,10 +21,10 @@ from testbed.experiment.expect.bound import Bound
 from testbed.records.tables import RunTables
 from testbed.verdicts.bounds import cell_obstacles
 from testbed.verdicts.bounds.censoring import EARLY_SENDS
-from testbed.verdicts.selection import Arm, arm_rows, group_into_arms
+from testbed.verdicts.selection import ComparableRuns, arm_rows, group_into_arms
 
 
-def list_cells(tables: RunTables) -> list[Arm]:
+def list_cells(tables: RunTables) -> list[ComparableRuns]:
     """Returns the runs of each protocol, size and set of conditions."""
     runs = arm_rows(metrics.per_run(tables), tables, 0)
     cells = []
@@ -33,12 +34,14 @@ def list_cells(tables: RunTables) -> list[Arm]:
     return cells
 
 
-def get_cell_index(sample: Arm) -> int:
+def get_cell_index(sample: ComparableRuns) -> int:
     """Returns the index of a sample's first cell. Any others have equal conditions."""
     return int(sample.rows["cell"].iloc[0])
 
 
-def select_samples(bound: Bound, cells: Sequence[Arm], tables: RunTables) -> dict[int, Arm]:
+def select_samples(
+    bound: Bound, cells: Sequence[ComparableRuns], tables: RunTables
+) -> dict[int, ComparableRuns]:
     """Returns the runs of each verdict on a bound, by the index of their first cell. `cells` comes
     from `list_cells`."""
     samples = {}
@@ -50,7 +53,7 @@ def select_samples(bound: Bound, cells: Sequence[Arm], tables: RunTables) -> dic
     return samples
 
 
-def _add_load(sample: Arm, metric: str, tables: RunTables) -> Arm:
+def _add_load(sample: ComparableRuns, metric: str, tables: RunTables) -> ComparableRuns:
     """Returns the sample with a column for a load. Only runs that the routers counted alone have a
     value."""
     batches = metrics.per_batch(tables).reindex(columns=["first_run", metric])
@@ -58,13 +61,13 @@ def _add_load(sample: Arm, metric: str, tables: RunTables) -> Arm:
     return replace(sample, rows=sample.rows.assign(**{metric: sample.rows["run"].map(by_run)}))
 
 
-def _split_by_kind(bound: Bound, arm: Arm, tables: RunTables) -> list[Arm]:
+def _split_by_kind(bound: Bound, arm: ComparableRuns, tables: RunTables) -> list[ComparableRuns]:
     """Splits the runs of one protocol and size (`arm`) into parts that each get a verdict. If a
     script mixed several kinds of run, only the kinds that measure the bound's metric get one."""
     kind = arm.rows["conditions"].map(lambda cell: cell.run.kind)
     groups = (rows for _, rows in arm.rows.groupby("cell" if bound.mean else kind))
     parts = [replace(arm, rows=rows, cells=(rows["conditions"].iloc[0],)) for rows in groups]
-    baseline = cell_obstacles.get_extra_protocol(tables)
+    baseline = cell_obstacles.get_program_baseline(tables)
     parts = [part for part in parts if cell_choice.is_about(bound, part.cells[0], baseline)]
     with_metric = [part for part in parts if _has_metric(bound, part, tables)]
     # `EARLY_SENDS` covers only the first rounds of a multicast, so it is not a steady load.
@@ -86,16 +89,16 @@ def _split_by_kind(bound: Bound, arm: Arm, tables: RunTables) -> list[Arm]:
     return [_add_settings_to_conditions(part, names) for part in parts]
 
 
-def _add_settings_to_conditions(part: Arm, names: list[str]) -> Arm:
+def _add_settings_to_conditions(part: ComparableRuns, names: list[str]) -> ComparableRuns:
     settings = {name: f"{name} {part.cells[0].settings[name]}" for name in names}
     return replace(part, conditions=part.conditions | settings)
 
 
-def _get_kind(part: Arm) -> str:
+def _get_kind(part: ComparableRuns) -> str:
     return part.cells[0].run.kind
 
 
-def _has_metric(bound: Bound, part: Arm, tables: RunTables) -> bool:
+def _has_metric(bound: Bound, part: ComparableRuns, tables: RunTables) -> bool:
     rows, is_void = part.rows, False
     if bound.metric not in rows:  # the routers count it
         batches = metrics.per_batch(tables)

@@ -5,8 +5,8 @@ own, with the error rate `ALPHA`, for each protocol, size and set of conditions.
 the test, and leaves the claim open (inconclusive) if a flaw of the measurement could have caused
 the result.
 
-A bound has the lower limit `least` and the upper limit `most`. An `Arm` has the runs of one
-protocol under one set of conditions, with their measurements in `rows` and their settings in
+A bound has the lower limit `least` and the upper limit `most`. A `ComparableRuns` has the runs of
+one protocol under one set of conditions, with their measurements in `rows` and their settings in
 `cells`. A `Finding` is a test result. Its `blocks` are reasons against any verdict, and its
 `doubts` are reasons why the claim can be refuted but not confirmed. A `Change` is a suggestion that
 would decide an open claim.
@@ -40,7 +40,7 @@ from testbed.verdicts.bounds import (
 from testbed.verdicts.bounds.flaws import Bias, Flaw
 from testbed.verdicts.bounds.looks import Look
 from testbed.verdicts.bounds.remedies import Change, exceed_recorded_runs, serialize_change
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import INCONCLUSIVE, Finding, Verdict, decide
 
 _TABLE_LEVEL = 0.95
@@ -83,7 +83,10 @@ def _evaluate_bounds(tables: RunTables, summary: Mapping[int, Mapping[str, Any]]
 
 
 def _evaluate_bound(
-    bound: Bound, cells: Sequence[Arm], tables: RunTables, summary: Mapping[int, Mapping[str, Any]]
+    bound: Bound,
+    cells: Sequence[ComparableRuns],
+    tables: RunTables,
+    summary: Mapping[int, Mapping[str, Any]],
 ) -> list[Verdict]:
     """Returns the verdicts on one bound. Each is that of the first look that decides it, or else
     that of the last look for which there are runs."""
@@ -106,8 +109,11 @@ def _evaluate_bound(
 
 
 def _select_tested_runs(
-    bound: Bound, current: Mapping[int, Look], recorded: Mapping[int, Arm], tables: RunTables
-) -> dict[int, tuple[Arm, RunTables]]:
+    bound: Bound,
+    current: Mapping[int, Look],
+    recorded: Mapping[int, ComparableRuns],
+    tables: RunTables,
+) -> dict[int, tuple[ComparableRuns, RunTables]]:
     """Returns the sample that each of the `current` looks tests, with its tables."""
     tested = {index: (recorded[index], tables) for index in current}
     counts = {}
@@ -124,7 +130,7 @@ def _select_tested_runs(
 
 
 def _evaluate_cell(
-    bound: Bound, cell: Arm, tables: RunTables, statistics: Mapping[str, Any], look: Look
+    bound: Bound, cell: ComparableRuns, tables: RunTables, statistics: Mapping[str, Any], look: Look
 ) -> Verdict:
     """Returns the verdict on one cell. If it is open, its details have the `change` to make, and
     the `next_runs` if another look may decide it. `statistics` is the entry for the bound's metric
@@ -136,7 +142,7 @@ def _evaluate_cell(
             bound = cell_choice.apply_formula(bound, cell.cells[0])
             computed_limit["limit"] = bound.least if bound.most is None else bound.most
     flaws = [*reliability.find_flaws(bound, cell, tables)]
-    if bound.of_mean:
+    if bound.applies_to_mean:
         flaws += means.check_unfinished_values(bound, cell, tables)
     finding, change = _test_with_flaws(bound, cell, tables, statistics, flaws, look.alpha)
     finding = replace(finding, notes=(*finding.notes, *advice.warn_of_percent_as_fraction(bound)))
@@ -154,7 +160,7 @@ def _evaluate_cell(
     verdict = _use_interval_of_table(verdict, bound, finding, statistics)
     if verdict.verdict != INCONCLUSIVE:
         change = None
-    elif bound.of_mean and not (change or finding.blocks or finding.doubts):
+    elif bound.applies_to_mean and not (change or finding.blocks or finding.doubts):
         change = advice.suggest_runs_from_interval(verdict)
     change = change and exceed_recorded_runs(change, look.runs + look.omitted_runs)
     lacks_runs = verdict.verdict == INCONCLUSIVE and not (flaws or finding.blocks)
@@ -201,7 +207,7 @@ def _use_interval_of_table(
 
 def _test_with_flaws(
     bound: Bound,
-    cell: Arm,
+    cell: ComparableRuns,
     tables: RunTables,
     statistics: Mapping[str, Any],
     flaws: Sequence[Flaw],
@@ -232,11 +238,15 @@ def _test_with_flaws(
 
 
 def _apply_test(
-    bound: Bound, cell: Arm, tables: RunTables, statistics: Mapping[str, Any], alpha: float
+    bound: Bound,
+    cell: ComparableRuns,
+    tables: RunTables,
+    statistics: Mapping[str, Any],
+    alpha: float,
 ) -> tuple[Finding, Change | None]:
     """Returns the result of the test that suits the bound, and a change to the experiment that
     would decide it, or None."""
-    if not bound.of_mean:
+    if not bound.applies_to_mean:
         return run_limits.evaluate_runs(bound, cell, tables, alpha)
     if bound.metric in PERCENTILES:
         return percentile_limits.evaluate_percentile(bound, cell, tables)

@@ -5,7 +5,7 @@ added delay is called *lateness* here. It can also be too short, because virtual
 links' rates.
 
 A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
-`bound.keeps(x)` says whether x meets them.
+`bound.is_met_by(x)` says whether x meets them.
 """
 
 import pandas as pd
@@ -49,7 +49,7 @@ def may_cross_with_rates(bound: Bound, rows: pd.DataFrame, tables: RunTables) ->
 
 def _spans_limit(bound: Bound, low: pd.Series[float], high: pd.Series[float]) -> pd.Series[bool]:
     """Returns for each range whether some of its values meet the bound, and others do not."""
-    spans = low.map(bound.keeps) != high.map(bound.keeps)
+    spans = low.map(bound.is_met_by) != high.map(bound.is_met_by)
     if bound.least is not None and bound.most is not None:
         spans |= (low < bound.least) & (high > bound.most)
     return spans

@@ -17,7 +17,7 @@ from agents import registry
 from testbed import machine
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.nfqueue import Nfqueue
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.experiment.plan.void_reasons import VoidReason
 from tests import kernel_features
 from tests.network.capture import Ring, Tcpdump
@@ -32,9 +32,9 @@ pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 PUSH = 0x10
 
 
-def order(run: int, sources: list[int] | str = "all", round_s: float = 0.1) -> Order:
+def order(run: int, sources: list[int] | str = "all", round_s: float = 0.1) -> StartCommand:
     options = {"fan_out": 2, "retention": "forever"}
-    return Order(run, run, "push", options, "free", round_s, sources, payload_bytes=64)
+    return StartCommand(run, run, "push", options, "free", round_s, sources, payload_bytes=64)
 
 
 def spread(session: Session, seconds: float) -> None:

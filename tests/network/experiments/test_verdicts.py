@@ -90,7 +90,7 @@ def test_a_topology_aware_that_picks_uniformly_refutes_c12(tmp_path: Path) -> No
 def test_the_parts_of_a_long_cell_are_independent_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("testbed.runner.emulation.retries.PART_S", 1.0)
+    monkeypatch.setattr("testbed.runner.emulation.retries.LOAD_INTERVAL_S", 1.0)
     settings = ("nodes=16", "run.rounds=60", "run.concurrent=2", "run.round_s=0.2")
     tables = run(tmp_path, "core_load", *settings)
     batches = tables.batches.groupby("batch")

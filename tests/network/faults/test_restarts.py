@@ -10,7 +10,7 @@ import pandas as pd
 import pytest
 
 from testbed.emulator.hosts.session import Session
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.records import collector
 from topologies import two_subnets
 
@@ -64,7 +64,7 @@ class Keeper(Protocol):
 '''
 
 
-def events(folder: Path, order: Order, start_ns: int) -> pd.DataFrame:
+def events(folder: Path, order: StartCommand, start_ns: int) -> pd.DataFrame:
     runs = pd.DataFrame([{"run": order.run, "start_ns": start_ns}])
     found, torn = collector.read_events(folder, runs)
     assert torn == 0
@@ -76,7 +76,7 @@ def test_a_killed_source_restarts_with_its_stored_state(tmp_path: Path) -> None:
     file = tmp_path / "keeper.py"
     file.write_text(KEEPER)
     common: dict[str, Any] = {"options": {}, "timing": "free", "round_s": 1.0, "payload_bytes": 8}
-    order = Order(
+    order = StartCommand(
         run=1,
         seed=1,
         protocol=str(file),
@@ -116,7 +116,7 @@ def test_a_killed_source_restarts_with_its_stored_state(tmp_path: Path) -> None:
 def test_deliveries_before_a_restart_count_towards_settling(tmp_path: Path) -> None:
     file = tmp_path / "keeper.py"
     file.write_text(KEEPER)
-    order = Order(1, 1, str(file), {}, "free", 1.0, [1], 8, 5, 0.1, settle=True)
+    order = StartCommand(1, 1, str(file), {}, "free", 1.0, [1], 8, 5, 0.1, settle=True)
     with Session(two_subnets.build(hosts=4), [str(file)], tmp_path) as session:
         start_ns = session.start([order])
         session.wait_until(start_ns / 1e9 + 0.25)
@@ -124,7 +124,7 @@ def test_deliveries_before_a_restart_count_towards_settling(tmp_path: Path) -> N
         session.revive([3])
         session.await_ready([3])
         session.wait_until(start_ns / 1e9 + 1.0)
-        settled = set(session.settlements(0))
+        settled = set(session.take_settled_nodes(0))
         session.stop([1])
         assert session.finish().errors == []
     found = events(tmp_path, order, start_ns)

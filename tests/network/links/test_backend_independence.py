@@ -13,7 +13,7 @@ from testbed.emulator.kernel.nft import Nft
 from testbed.emulator.routing import neighbour_tables
 from testbed.emulator.shaping import Shaper, choose, netem
 from testbed.errors import Notice, UsageError
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner.emulation import emulate
@@ -25,7 +25,7 @@ pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 def gossip(session: Session) -> list[str]:
     """Lets all hosts send 100 datagrams or more. Returns the complaints."""
     options = {"fan_out": 4, "retention": "forever"}
-    session.start([Order(1, 1, "push", options, "free", 0.1, "all", payload_bytes=1000)])
+    session.start([StartCommand(1, 1, "push", options, "free", 0.1, "all", payload_bytes=1000)])
     deadline = time.monotonic() + 60
     while sum(host.sent for host in session._accounting.read_kernel_counts().hosts.values()) < 100:
         assert time.monotonic() < deadline

@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.long, pytest.mark.network]
 def test_the_core_load_is_limited_by_the_rate_of_its_link(tmp_path: Path) -> None:
     path = write_experiment(tmp_path, "r0-r1 rate_mbit=0.2")
     result = testbed.run(str(path), seed=1, results=tmp_path, plots=False)
-    runs, routers = result.tables.healthy(), result.routers.set_index("router")
+    runs, routers = result.tables.valid_runs(), result.routers.set_index("router")
     capacity = 0.2e6 * (runs["stop_ns"] - runs["start_ns"]).mean() / 1e9 / FRAME_BITS
     assert routers["packets_per_run"]["r0"] == pytest.approx(capacity, rel=0.2)
     assert routers["packets_per_run"]["r1"] > 3 * capacity
@@ -30,7 +30,7 @@ def test_the_core_load_omits_each_runs_backlog_at_the_senders(tmp_path: Path) ->
     settings |= {"access": "rate_mbit=0.06", "payload_bytes": 1200, "linger_rounds": 2}
     result = testbed.run("latency", seed=1, results=tmp_path, plots=False, **settings)
     events, counted = result.tables.events, result.tables.batches.groupby("batch")["core_packets"]
-    runs = result.tables.healthy()
+    runs = result.tables.valid_runs()
     assert len(runs) == 2
     for run, packets in zip(runs.itertuples(), counted.sum(), strict=True):
         sends = events[(events["run"] == run.run) & (events["event"] == "send")]

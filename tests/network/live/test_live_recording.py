@@ -10,7 +10,7 @@ import pytest
 from matplotlib.figure import Figure
 
 import testbed
-from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.network.nodes import open_node_netns
 from testbed.errors import UsageError
 from testbed.live.gossip import get_gossip_state
 from tests.network.capture import Ring
@@ -29,7 +29,7 @@ _FORWARDING_NS = 5_000_000
 def test_a_capture_at_the_core_agrees_with_the_recording(start_network, tmp_path: Path) -> None:
     net = start_network("hierarchy", branches="2x2", hosts=8)
     with ExitStack() as stack:
-        stack.callback(os.close, netns := netns_of(net["r0"]))
+        stack.callback(os.close, netns := open_node_netns(net["r0"]))
         devices = [intf.name for intf in net["r0"].intfList() if intf.link]
         rings = [stack.enter_context(Ring(netns, device, 1 << 12)) for device in devices]
         offset_ns = time.time_ns() - time.monotonic_ns()

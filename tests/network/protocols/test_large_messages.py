@@ -14,7 +14,7 @@ from agents.large_messages import packets
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping import backend_choice, path_queues
 from testbed.emulator.shaping.nfqueue import Nfqueue
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.records import collector
 from tests.network.simulator_agreement.test_wide_area import both
 from topologies import two_subnets
@@ -22,7 +22,7 @@ from topologies import two_subnets
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 ONCE = {"mode": "fire_and_forget"}  # on a slow machine, acknowledgements would come too late
-ORDER = Order(1, 1, "centralized", ONCE, "free", 5.0, [0], payload_bytes=100_000)
+ORDER = StartCommand(1, 1, "centralized", ONCE, "free", 5.0, [0], payload_bytes=100_000)
 
 
 def spread(session: Session, reached: int, **changes: Any) -> int:

@@ -19,9 +19,9 @@ from testbed.emulator.hosts.agent_control import AgentControl
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.network import Network
 from testbed.emulator.routing.detours import Detours
-from testbed.experiment.plan.orders import Order
+from testbed.experiment.plan.orders import StartCommand
 from testbed.records import collector
-from testbed.records.loads import sum_amounts
+from testbed.records.loads import sum_traffic_counts
 from testbed.simulator.events import unicast_paths
 from tests import meshes
 from tests.network import faulty
@@ -54,7 +54,7 @@ def test_link_counts_of_a_fat_tree_match_the_senders_traces(tmp_path):
         # tcpdump cannot change its user in a user's lab.
         as_root = Path("/proc/self/uid_map").read_text().split() == ["0", "0", "4294967295"]
         dump = as_root and Tcpdump(netns, link.device(link.lower), tmp_path / "d", "udp")
-        session.start([Order(1, 1, "push", options, "free", 0.02, "all", payload_bytes=64)])
+        session.start([StartCommand(1, 1, "push", options, "free", 0.02, "all", payload_bytes=64)])
         session.wait_until(time.monotonic() + 1)
         session.stop([1])
         assert session.finish().errors == []
@@ -171,5 +171,5 @@ def test_the_kernel_follows_the_simulator_while_links_go_down_and_up(graph):
                 paths[graph.sender_group[a] * network.columns + paths.column[b]].carry(a, b, 1, 8)
             counts = [count for router in graph.numbers for count in bench.counters.read(router)]
             simulated = paths.traffic.amounts(graph, (), with_own=True)
-            assert (sum_amounts(graph, counts, (), with_own=True) == simulated).all()
+            assert (sum_traffic_counts(graph, counts, (), with_own=True) == simulated).all()
         detours.close()

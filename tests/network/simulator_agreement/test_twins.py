@@ -80,4 +80,4 @@ def test_lateness_explains_every_difference_from_a_replay(tmp_path: Path) -> Non
     loaded = experiment.load("twins", settings=settings, repeats=10)
     tables = run_directory.load(emulate(loaded, seed=7, folder=tmp_path, progress=Progress()))
     assert_healthy(tables)
-    assert set(tables.healthy()["replay"]) <= {"same", "late"}
+    assert set(tables.valid_runs()["replay"]) <= {"same", "late"}

@@ -16,7 +16,7 @@ from testbed.analysis.queries.spread import find_last_infection_ns
 from testbed.records.tables import RunTables, cached_frame
 from topologies.graph import Graph, GraphError
 
-SPARE_CORE = ("topology_aware", "subnet_first")
+CORE_AVOIDING_PROTOCOLS = ("topology_aware", "subnet_first")
 """They stay within the groups below any core, so a busier router is no evidence against it."""
 
 _TRACE_ERROR = 0.02
@@ -103,7 +103,9 @@ def _crosses_core(
     return crosses
 
 
-def confirms_crossings(tables: RunTables, runs: pd.DataFrame, batches: pd.DataFrame) -> bool:
+def confirms_inter_subnet_sends(
+    tables: RunTables, runs: pd.DataFrame, batches: pd.DataFrame
+) -> bool:
     """Returns whether the core's packet counts in `batches` match the datagrams that `runs` sent to
     other subnets.
 

@@ -22,7 +22,9 @@ UNTIL_END = "until the runs ended"
 UNTIL_STOPPED = "until the protocol stopped"
 SPREADING, SATURATED = "while the message spreads", "while all hosts gossip"
 """The two usual periods over which a load is averaged. The first ends at the last delivery."""
-NETWORK_LOAD = re.compile(r"(core|between_groups|busiest|router)_(?!peak)\w+_per_(round|second)")
+NETWORK_LOAD_METRICS = re.compile(
+    r"(core|between_groups|busiest|router)_(?!peak)\w+_per_(round|second)"
+)
 """The names of the metrics that are averaged over such a period."""
 _SLACK_ROUNDS = 0.5
 """An emulated run ends a little after its last delivery."""

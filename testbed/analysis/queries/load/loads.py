@@ -188,7 +188,7 @@ def tabulate_access_links(tables: RunTables) -> pd.DataFrame:
     those that reached it. They come from the traces of whole runs.
 
     Programs have no traces, and so no rows."""
-    runs = tables.healthy()
+    runs = tables.valid_runs()
     runs = runs[runs["cell"].isin(tabulate_routers(tables)["cell"])]
     runs = runs[~runs["protocol"].isin([*program_runs.get_programs(tables)])]
     events = tables.events
@@ -222,7 +222,7 @@ def _tabulate_cell_access_links(
     else:
         frame = frame.join(_sum_access_datagrams(tables, runs, events, graph.nodes))
     run_outcomes = outcomes.tabulate_outcomes(tables).loc[runs["run"]]
-    fixed = run_outcomes["ended"] == outcomes.FIXED
+    fixed = run_outcomes["ended"] == outcomes.FIXED_DURATION
     # The traces of a saturated run include its warm-up.
     warmup = cell_conditions.read_conditions(tables)[cell["index"]].run.warmup_rounds
     rounds = (run_outcomes["window_rounds"] + fixed * warmup).sum() or np.nan

@@ -99,7 +99,7 @@ def has_recorded_rounds(tables: RunTables, protocol: str) -> bool:
 
 
 def _select_single_multicast_runs(tables: RunTables) -> pd.DataFrame:
-    runs = tables.healthy()
+    runs = tables.valid_runs()
     return runs[runs["kind"] != "stream"]
 
 

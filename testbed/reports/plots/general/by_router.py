@@ -18,7 +18,7 @@ from topologies.model.link_levels import group_routers_by_level
 # The metrics of a router: packets per round, bytes per round, and packets per multicast.
 PACKETS, _BYTES, _PER_MULTICAST = router_groups.MEASURES
 _ROUTER_METRIC_FOR = {
-    figures.LOAD: PACKETS,
+    figures.CORE_LOAD_METRIC: PACKETS,
     "core_bytes_per_round": _BYTES,
     "core_packets_per_multicast": _PER_MULTICAST,
     "added_core_packets": _PER_MULTICAST,
@@ -158,7 +158,9 @@ def _make_router_cells(
                     values -= router_groups.MEASURES[metric](returns[row["cell"]]).sum(axis=1)
                 values = independent_runs.make_samples(tables, cell_loads[0].batches, values)
                 row[metric] = row[metric] | cell_summary.summarize_values(values)
-                row[metric] = intervals.fit_interval(metric, row, values, cell_summary.LEVEL)
+                row[metric] = intervals.fit_interval(
+                    metric, row, values, cell_summary.CONFIDENCE_LEVEL
+                )
             yield replace(group_cell, row=cell_row.merge(row))
 
 

@@ -18,7 +18,7 @@ from matplotlib.lines import Line2D
 
 from testbed.analysis.stats import growth_classes
 from testbed.analysis.stats.estimates import Estimate
-from testbed.evaluation.rows import cell_row, equal_terms, row_settings
+from testbed.evaluation.rows import cell_row, measurement_checks, row_settings
 from testbed.records.tables import RunTables
 from testbed.reports.plots.general import (
     drawing,
@@ -41,7 +41,7 @@ from testbed.reports.plots.general.layout import Layout
 from testbed.reports.plots.style import text_fitting, theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import View
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 SERIES = "series"
 """The setting, and the column of the CSV file, that has the name of a series."""
@@ -53,7 +53,7 @@ class Series(NamedTuple):
     """One line: its name, and its cell at each place on the axis of sizes."""
 
     name: str
-    arm: Arm
+    arm: ComparableRuns
     cells: Mapping[int, PlotCell]
     remark: str = ""
     """Follows the name in the legend."""
@@ -68,7 +68,9 @@ class Series(NamedTuple):
         return means
 
 
-def make_series(tables: Sequence[RunTables], arm: Arm, name: str, metrics: Sequence[str]) -> Series:
+def make_series(
+    tables: Sequence[RunTables], arm: ComparableRuns, name: str, metrics: Sequence[str]
+) -> Series:
     """Returns an arm's line. A size that ran in several directories is one point."""
     by_size: dict[int, list[PlotCell]] = {}
     for directory, rows in arm.rows.groupby("directory"):
@@ -82,7 +84,7 @@ def make_series(tables: Sequence[RunTables], arm: Arm, name: str, metrics: Seque
 
 
 def make_growth_series(
-    tables: Sequence[RunTables], arms: Sequence[Arm], metric: str
+    tables: Sequence[RunTables], arms: Sequence[ComparableRuns], metric: str
 ) -> list[Series]:
     """Returns a line for each arm, with its growth rate as the remark. Its name omits the evidence,
     which the markers show."""
@@ -253,7 +255,7 @@ class _SizePlot(drawing.Plot):
     def _make_footnote(self, note: str) -> str:
         rows = [cell.row for cell in self.cells]
         for metric in self.chart.labels:  # a default label would say this
-            if words := equal_terms.describe_partial_costs(metric, rows):
+            if words := measurement_checks.describe_partial_costs(metric, rows):
                 note = f"Protocols that had not stopped are counted {words}. {note}"
         if self.covered:
             note = f"Simulated means at the emulated sizes are only in the CSV file. {note}"

@@ -88,7 +88,7 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
         names, note = _choose_metrics(cells)
         view = replace(view, y=names)
         notes.append(note)
-    has_misses = any(figures.hosts("missed", cell.row) > 0 for cell in whole_cells)
+    has_misses = any(figures.count_hosts("missed", cell.row) > 0 for cell in whole_cells)
     if has_misses and {*view.y} & {*subnet_arrivals.TIMES_TO_RECEIVERS}:
         notes.append("The times exclude hosts that were missed.")
     if omitted := len(whole_cells) - len(runs_by_cell):
@@ -109,14 +109,14 @@ def _check_other_roles(cells: Sequence[PlotCell], view: View, option: str) -> No
 def _choose_metrics(cells: Sequence[PlotCell]) -> tuple[tuple[str, ...], str]:
     """Returns the default metrics, and a sentence if the coverage needs no panel."""
     rows = [cell.row for cell in cells]
-    time = figures.of(rows).time
+    time = figures.choose_summary_figures(rows).time
     is_in_rounds = all("t_ave" in row for row in rows) and not (time and time.unit == "ms")
     names = ["t_ave" if is_in_rounds else "seconds_to_arrival"]
     # Hosts that are down or cut off do not count as missed, so `reach` shows them.
     for name, best in (("residue", 0), ("delivery_ratio", 1), ("reach", 1)):
-        if name == "reach" and not any(map(figures.removed, rows)):
+        if name == "reach" and not any(map(figures.count_removed_hosts, rows)):
             continue
-        if any(figures.figure(name).mean(row).value != best for row in rows if name in row):
+        if any(figures.make_figure(name).mean(row).value != best for row in rows if name in row):
             names.append(name)
     return tuple(names), "" if names[1:] else "No host was missed in any run."
 
@@ -185,5 +185,5 @@ def _summarize(tables: RunTables, metric: str, runs: pd.DataFrame) -> dict[str, 
     if len(samples) < len(values):
         entry["draws"] = len(samples)
     return intervals.fit_interval(
-        metric, {metric: entry, "nodes": hosts}, samples, cell_summary.LEVEL
+        metric, {metric: entry, "nodes": hosts}, samples, cell_summary.CONFIDENCE_LEVEL
     )

@@ -13,7 +13,7 @@ import pandas as pd
 
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import outcomes
-from testbed.evaluation.rows import cell_row, equal_terms, figures
+from testbed.evaluation.rows import cell_row, figures, measurement_checks
 from testbed.evaluation.rows.cell_row import Row
 from testbed.verdicts.bounds.censoring import count_from_start
 
@@ -36,39 +36,46 @@ def compute_lower_bounds(row: Row, runs: pd.DataFrame) -> dict[str, LowerBound]:
     """Returns, by metric, a lower bound for each mean of a cell that unfinished runs leave unknown.
     `row` is the cell's summary, and `runs` are its runs that are not void."""
     flag_columns = runs.reindex(columns=["censored", "hosts_cut_off"]).to_numpy(float).T > 0
-    is_stopped, has_cut_off_hosts = flag_columns[0] & bool(figures.stopped(row)), flag_columns[1]
+    is_stopped, has_cut_off_hosts = (
+        flag_columns[0] & bool(figures.count_stopped_runs(row)),
+        flag_columns[1],
+    )
     is_single_multicast = not cell_row.is_stream(row)
-    time_dependent_metrics = (*outcomes.ARRIVAL_TIMES, "traffic_to_last")
+    time_dependent_metrics = (*outcomes.ARRIVAL_TIME_METRICS, "traffic_to_last")
     bounds = {}
     for name, summary in row.items():
         if not (isinstance(summary, dict) and "infinite" in summary):
             continue
         if summary.get("is_lower_bound"):
             bounds[name] = LowerBound(summary["mean"], row["stopped_runs"] or summary["n"], 0)
-        elif name not in time_dependent_metrics and equal_terms.is_lower_bound(name, row):
+        elif name not in time_dependent_metrics and measurement_checks.is_lower_bound(name, row):
             bounds[name] = LowerBound(summary["mean"], min(row["runs_cut_short"], summary["n"]), 0)
-        elif equal_terms.omits_backlog(name, row):
+        elif measurement_checks.omits_queued_bytes(name, row):
             bounds[name] = LowerBound(summary["mean"], int((runs["backlog_bytes"] > 0).sum()), 0)
         if name not in runs or name in bounds:
             continue
         values = runs[name].to_numpy(float, copy=True)
         is_unfinished = np.isinf(values) | (is_stopped & (name in time_dependent_metrics))
         is_spread_time = traits(name).is_infinite_if_missed and is_single_multicast
-        is_unfinished |= has_cut_off_hosts & (is_spread_time or name in outcomes.ARRIVAL_TIMES)
+        is_unfinished |= has_cut_off_hosts & (
+            is_spread_time or name in outcomes.ARRIVAL_TIME_METRICS
+        )
         if name in _REPORTED_SHARES:
             is_unfinished |= runs[_REPORTED_SHARES[name]].to_numpy(float) < 1
         is_unfinished &= ~np.isnan(values)
         if not is_unfinished.any():
             continue
-        ends_at_delivery = traits(name).is_infinite_if_missed or name in outcomes.ARRIVAL_TIMES
+        ends_at_delivery = (
+            traits(name).is_infinite_if_missed or name in outcomes.ARRIVAL_TIME_METRICS
+        )
         if ends_at_delivery and (horizon := row.get("stopped_after_rounds")):
-            round_length = row["round_s"] if equal_terms.is_in_seconds(name) else 1
+            round_length = row["round_s"] if measurement_checks.is_in_seconds(name) else 1
             so_far = count_from_start(name, horizon * round_length, runs)
             values = np.where(np.isinf(values) & is_stopped, so_far, values)
         finite_values = values[np.isfinite(values)]
         value = float(finite_values.mean()) if len(finite_values) else math.inf
         bounds[name] = LowerBound(value, int(is_unfinished.sum()), int(np.isinf(values).sum()))
-    if cell_row.is_detector(row) and figures.figure("noticed").mean(row).value == 0:
+    if cell_row.is_detector(row) and figures.make_figure("noticed").mean(row).value == 0:
         infinite_bound = LowerBound(math.inf, len(runs), len(runs))
         bounds |= dict.fromkeys(
             ("seconds_to_first_notice", "seconds_to_last_notice"), infinite_bound

@@ -7,7 +7,7 @@ plot. The same applies to the times to reach different percentages of the hosts.
 
 from collections.abc import Sequence
 
-from testbed.evaluation.rows import cell_row, equal_terms
+from testbed.evaluation.rows import cell_row, measurement_checks
 from testbed.reports.plots.general.cells import PlotCell
 
 STOPPED, SENDING = "total: stopped sending", "partial: still sending"
@@ -24,11 +24,13 @@ def split_cells(
     together."""
     by_share: dict[str, list[PlotCell]] = {}
     for cell in cells:
-        for share in equal_terms.list_host_shares(metric, [cell.row]):
+        for share in measurement_checks.list_host_percentages(metric, [cell.row]):
             by_share.setdefault(f"{share} of the hosts", []).append(cell)
     if len(by_share) > 1:
         return by_share
-    if shares_cost_panel or equal_terms.is_fair_load(metric, [cell.row for cell in cells]):
+    if shares_cost_panel or measurement_checks.is_comparable_load(
+        metric, [cell.row for cell in cells]
+    ):
         return {"": [*cells]}
     stopping = [_identify_protocol(c) for c in cells if not cell_row.has_partial_costs(c.row)]
     parts: dict[str, list[PlotCell]] = {STOPPED: [], SENDING: []}

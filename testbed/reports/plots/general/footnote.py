@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from testbed.analysis import metrics
 from testbed.evaluation.effects.comparability import Mismatch, find_mismatches
-from testbed.evaluation.rows import equal_terms, figures, load_metric, percentile_entries
+from testbed.evaluation.rows import figures, load_metric, measurement_checks, percentile_entries
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.row_settings import capitalize
 from testbed.experiment.expect.metric_traits import PERCENTILES
@@ -50,7 +50,7 @@ class Footnote:
         sentences += self._explain_mismatches()
         sentences += self._list_caveats_on_means(has_bars)
         sentences += self._explain_lower_bounds()
-        if stopped_runs := sum(map(figures.stopped, cell_rows)):
+        if stopped_runs := sum(map(figures.count_stopped_runs, cell_rows)):
             sentences.append(
                 f"Stopped at the horizon: {stopped_runs:,} of {sum(run_counts):,} runs."
             )
@@ -109,9 +109,9 @@ class Footnote:
             if rows := [cell.row for cell in self.plot.cells if name in cell.row]:
                 # The axis label already says if the measurement periods differ, or if a cost is
                 # partial, which means that its protocol was still sending when the count ended.
-                on_axis = {Mismatch.WINDOWS, Mismatch.PARTIAL_COST}
-                if equal_terms.rounds_distort(name, rows):
-                    on_axis.add(Mismatch.ROUND_LENGTHS)
+                on_axis = {Mismatch.UNEQUAL_AVERAGING_PERIODS, Mismatch.TOTAL_AND_PARTIAL_COST}
+                if measurement_checks.is_distorted_by_round_lengths(name, rows):
+                    on_axis.add(Mismatch.UNEQUAL_ROUND_LENGTHS)
                 found |= {*find_mismatches(name, rows)} - on_axis
         sentences = [
             f"Not all points are comparable: {each}." for each in Mismatch if each in found
@@ -129,10 +129,10 @@ class Footnote:
 
     def _list_caveats_on_means(self, has_bars: bool) -> Iterator[str]:
         """Yields sentences on unreliable or missing intervals, and on what the means leave out. A
-        point `is_rough` if it has too few runs for a useful interval, and `is_exact` if it is a
+        point `has_too_few_runs` if they do not give a useful interval, and `is_exact` if it is a
         measured mean rather than a lower bound."""
         all_points = self.plot.points.values()
-        if any(point.is_rough for point in all_points):
+        if any(point.has_too_few_runs for point in all_points):
             yield "Pale bars: too few runs for a useful interval."
         if any(
             point.is_exact and point.mean.samples > 1 and math.isnan(point.mean.low)
@@ -142,11 +142,13 @@ class Footnote:
             yield "Points without error bars had the same value in all runs."
         for name in (name for name in self.plot.layout.y if name in PERCENTILES):
             reasons = percentile_entries.explain_missing_intervals(name, self._list_rows(name))
-            yield from (f"{capitalize(text)}." for text in (percentile_entries.MEANING, *reasons))
+            yield from (
+                f"{capitalize(text)}." for text in (percentile_entries.PERCENTILE_NOTE, *reasons)
+            )
         if any(points.agreed_on_outdated_data(point.cell, point.metric) for point in all_points):
             yield "There is no time to agreement if the replicas agreed on outdated data."
         # This metric counts the packets that cross the core while a multicast spreads.
-        if load_metric.CROSSINGS in self.plot.layout.y:
+        if load_metric.INTER_SUBNET_SEND_RATE in self.plot.layout.y:
             yield "Packets are counted until the last host is reached."
         if incomplete_metrics := [
             labels.describe_metric(point.metric, self.plot.cells)[0]
@@ -163,8 +165,8 @@ class Footnote:
 
     def _explain_lower_bounds(self) -> Iterator[str]:
         """Yields sentences on the arrows at points that are only lower bounds. That happens if
-        virtual time ignored the links' rate limits (`omits_delay`), or if runs did not finish, for
-        example because they were stopped at the horizon (`is_stopped`)."""
+        virtual time ignored the links' rate limits (`omits_transmission_delay`), or if runs did not
+        finish, for example because they were stopped at the horizon (`is_stopped`)."""
         all_points = [point for point in self.plot.points.values() if not point.omits_delay]
         if len(all_points) < len(self.plot.points):
             yield "Arrows: times omit the delay of the ignored rates."
@@ -188,7 +190,7 @@ class Footnote:
         # The metric that says how many hosts were reached gets no panel if no run missed a host.
         if name := self.plot.layout.omitted_reach:
             rows = (cell.row for cell in self.plot.cells if figures.has_result(cell.row))
-            fraction = figures.figure(name).mean(next(rows)).value
+            fraction = figures.make_figure(name).mean(next(rows)).value
             label, _ = labels.describe_metric(name, self.plot.cells)
             yield f"{label.capitalize()}: {fraction:.0%} in every run."
         if self.plot.layout.kind == "lines" and (None,) in group_cells(

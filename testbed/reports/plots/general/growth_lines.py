@@ -56,7 +56,7 @@ def _fit_series(cells: Sequence[PlotCell], metric: str) -> Iterator[GrowthLine]:
     claims = (claim for cell in cells for claim in cell.row.get("laws", ()))
     for rate in dict.fromkeys(claim["law"] for claim in claims if claim["metric"] == metric):
         means = {
-            cell.row["nodes"]: figures.figure(metric).mean(cell.row).estimate for cell in cells
+            cell.row["nodes"]: figures.make_figure(metric).mean(cell.row).estimate for cell in cells
         }
         is_known = all(math.isfinite(mean.value + mean.se) for mean in means.values())
         is_censored = any(metric in cell.lower_bounds for cell in cells)

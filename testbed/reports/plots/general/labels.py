@@ -13,9 +13,9 @@ from testbed.analysis.metrics.registry import display, traits
 from testbed.analysis.queries.load import cost_period
 from testbed.evaluation.rows import (
     cell_row,
-    equal_terms,
     figures,
     load_metric,
+    measurement_checks,
     row_settings,
     run_kinds,
 )
@@ -105,7 +105,7 @@ def describe_setting(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, st
 def get_unit(name: str) -> str:
     """Returns the unit of a metric, for the `unit` column of a plot's CSV file."""
     declared_unit = metrics.load(name).UNIT.replace("period", "round")
-    return display(name).axis_unit or figures.figure(name).plural or declared_unit
+    return display(name).axis_unit or figures.make_figure(name).plural or declared_unit
 
 
 def is_level(cell: PlotCell) -> bool:
@@ -119,21 +119,24 @@ def describe_metric(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str
         name.replace("seconds_to", "time_to").replace("rounds_to", "time_to").replace("_", " ")
     )
     is_share = traits(name).is_share and get_unit(name) == metrics.load(name).UNIT
-    has_dead_hosts = any(figures.hosts("dead", cell.row) for cell in cells)
+    has_dead_hosts = any(figures.count_hosts("dead", cell.row) for cell in cells)
     label = display(name).words or default_label
     if has_dead_hosts:
         label = display(name).live_words or label
     if (
-        name == load_metric.CROSSINGS
+        name == load_metric.INTER_SUBNET_SEND_RATE
         and cells
-        and load_metric.has_crossings([cell.row for cell in cells])
+        and load_metric.has_inter_subnet_send_rate([cell.row for cell in cells])
     ):
         label = "core load"
     if cells and is_level(cells[0]):
         label = f"total {label}"
     if name == "t_ave" and cells and cells[0].subnet:
         label = "mean arrival time"
-    if len(shares := equal_terms.list_host_shares(name, [cell.row for cell in cells])) == 1:
+    if (
+        len(shares := measurement_checks.list_host_percentages(name, [cell.row for cell in cells]))
+        == 1
+    ):
         label = f"time to reach {shares[0]} of the {'live hosts' if has_dead_hosts else 'hosts'}"
     return label, "%" if is_share else get_unit(name)
 
@@ -142,7 +145,7 @@ def describe_period(name: str, cells: Sequence[PlotCell]) -> str:
     """Returns a phrase for the axis of a load that says when the load was measured, such as "while
     the message spreads". Returns "" for other metrics, and for most streams."""
     rows = [cell.row for cell in cells if name in cell.row]
-    if equal_terms.mixes_windows(name, rows):
+    if measurement_checks.mixes_averaging_periods(name, rows):
         return "over unequal periods: only some protocols stop"
     return cost_period.shorten_phrase(run_kinds.describe_load_period(name, rows))
 
@@ -169,18 +172,19 @@ def describe_axis(name: str, cells: Sequence[PlotCell]) -> tuple[str, str]:
     cost covers only part of a run, or if the cells' rounds differ in length."""
     label, unit_text = describe_metric(name, cells)
     rows = [cell.row for cell in cells]
-    if equal_terms.rounds_distort(name, rows):
+    if measurement_checks.is_distorted_by_round_lengths(name, rows):
         return f"{label} with unequal round lengths", unit_text
-    if equal_terms.mixes_costs(name, rows):  # then the words name protocols
+    # Then the words name protocols.
+    if measurement_checks.mixes_total_and_partial_costs(name, rows):
         rows = [cell_row.merge(row, {"protocol": rename(row["protocol"])}) for row in rows]
-    label = f"{label} {equal_terms.qualify_costs(name, rows)}".rstrip()
+    label = f"{label} {measurement_checks.describe_cost_period(name, rows)}".rstrip()
     return cost_period.shorten_phrase(label), unit_text
 
 
 def format_number(value: float) -> str:
     if abs(value) >= 1000 and value % 1 == 0:
         return f"{value:,.0f}"
-    return figures.number(value, 6) if not 0 < abs(value) < 1e-5 else f"{value:.3g}"
+    return figures.format_number(value, 6) if not 0 < abs(value) < 1e-5 else f"{value:.3g}"
 
 
 def round_for_label(value: float) -> float:
@@ -336,20 +340,20 @@ def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
     vary but have no axis, line or panel."""
     shown_settings = (*layout.x, *layout.hue, *layout.shade, *layout.col)
     shows_seconds = (
-        any(map(equal_terms.is_in_seconds, layout.y)) and "round_s" not in shown_settings
+        any(map(measurement_checks.is_in_seconds, layout.y)) and "round_s" not in shown_settings
     )
     conditions = [cell.conditions for cell in cells]
-    in_bytes = any(map(equal_terms.is_in_bytes, layout.y))
+    in_bytes = any(map(measurement_checks.is_in_bytes, layout.y))
     footnote = captions.describe_conditions(
         conditions, in_seconds=shows_seconds, in_bytes=in_bytes, with_paired=False
     )
     if count_combinations(cells, ["protocol"]) == 1:
         footnote = f"Protocol: {rename(cells[0].conditions.protocol)}. {footnote}"
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
-    for state, word in (("dead", figures.dead(rows)), ("cut_off", "cut off")):
-        if any(host_counts := [figures.hosts(state, row) for row in rows]):
+    for state, word in (("dead", figures.name_dead_hosts(rows)), ("cut_off", "cut off")):
+        if any(host_counts := [figures.count_hosts(state, row) for row in rows]):
             count_range = dict.fromkeys(
-                figures.number(end, 3) for end in (min(host_counts), max(host_counts))
+                figures.format_number(end, 3) for end in (min(host_counts), max(host_counts))
             )
             missed_remark = (
                 "" if figures.has_detection_only(rows) else ", which do not count as missed"
@@ -368,7 +372,7 @@ def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
         f" The points also differ in {join_words(unshown_settings)}." if unshown_settings else ""
     )
     partial_cost_notes = dict.fromkeys(
-        equal_terms.make_partial_cost_footnote(name, rows) for name in layout.y
+        measurement_checks.make_partial_cost_footnote(name, rows) for name in layout.y
     )
     shows_load = any("packets" in name for name in layout.y)
     missing_load_notes = metric_lines.explain_unmeasurable_loads(rows) if shows_load else []

@@ -13,7 +13,7 @@ from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import shown_in
 from testbed.errors import UsageError
 from testbed.evaluation.effects import chosen_metrics, row_results
-from testbed.evaluation.rows import cell_row, equal_terms, figures, load_metric
+from testbed.evaluation.rows import cell_row, figures, load_metric, measurement_checks
 from testbed.evaluation.rows.cell_row import Row
 from testbed.reports.plots.general.cells import (
     REPETITION,
@@ -46,9 +46,9 @@ ALWAYS_NAMED = ("evidence", "protocol", "topology", "nodes", "loss_ratio")
 """The settings that labels name whenever they vary, even if another setting already tells the same
 cells apart."""
 _LOAD_METRICS = (
-    *(figures.LOAD, "added_core_packets", load_metric.CROSSINGS),
-    *(load_metric.GROUPS_PER_ROUND, load_metric.GROUPS_PER_MULTICAST),
-    *(figures.BUSIEST["link"], "busiest_link_packets_per_multicast"),
+    *(figures.CORE_LOAD_METRIC, "added_core_packets", load_metric.INTER_SUBNET_SEND_RATE),
+    *(load_metric.INTER_GROUP_LOAD_PER_ROUND, load_metric.INTER_GROUP_LOAD_PER_MULTICAST),
+    *(figures.BUSIEST_LOAD_METRICS["link"], "busiest_link_packets_per_multicast"),
 )
 """The metrics that the panel for load can show, in order of preference. The core comes before
 the busiest link."""
@@ -319,33 +319,35 @@ def _choose_headline_metrics(rows: Sequence[Row]) -> tuple[list[str], str]:
     them, and the value for `Layout.omitted_reach`."""
     if figures.has_detection_only(rows):
         return _choose_detection_metrics(rows), ""
-    headline = figures.of(rows)
+    headline = figures.choose_summary_figures(rows)
     if headline.topic is None:
         return [], ""
     reach = headline.topic.metric
     # If nothing arrived in one cell, `headline` has no time metric, so use that of the other cells.
     rows_with_time = [row for row in rows if any(name in row for name in headline.topic.times)]
-    time = headline.time or figures.of(rows_with_time).time
+    time = headline.time or figures.choose_summary_figures(rows_with_time).time
     shown_metrics = [
-        figure.metric for figure in (time, figures.figure(reach), headline.cost) if figure
+        figure.metric for figure in (time, figures.make_figure(reach), headline.cost) if figure
     ]
-    if any(figures.hosts("cut_off", row) for row in rows) and not figures.is_saturated(rows):
+    if any(figures.count_hosts("cut_off", row) for row in rows) and not figures.is_saturated(rows):
         # Hosts that a partition cut off do not count as missed, so they need their own panel.
         shown_metrics.insert(shown_metrics.index(reach) + 1, "hosts_cut_off")
-    if headline.topic is figures.SINGLE:
+    if headline.topic is figures.SINGLE_MULTICAST:
         shown_metrics += _choose_load_metric(rows)
     elif figures.is_saturated(rows) and any(row["topology"] != "two_subnets" for row in rows):
         shown_metrics += [
-            name for name in figures.BUSIEST.values() if any(name in row for row in rows)
+            name
+            for name in figures.BUSIEST_LOAD_METRICS.values()
+            if any(name in row for row in rows)
         ]
     names = [*dict.fromkeys(shown_metrics)]
-    if len(names) > 1 and all(map(headline.is_whole, rows)):
+    if len(names) > 1 and all(map(headline.is_complete_success, rows)):
         return [name for name in names if name != reach], reach
     return names, ""
 
 
 def _choose_detection_metrics(rows: Sequence[Row]) -> list[str]:
-    has_unnoticed_failures = any(figures.figure("noticed").mean(row).value < 1 for row in rows)
+    has_unnoticed_failures = any(figures.make_figure("noticed").mean(row).value < 1 for row in rows)
     detection_metrics = (
         "seconds_to_last_notice",
         *(["noticed"] if has_unnoticed_failures else []),
@@ -362,20 +364,23 @@ def _choose_load_metric(rows: Sequence[Row]) -> list[str]:
     no row has that metric for all its runs."""
     # After a multicast has died out, idle rounds would lower the mean load per round.
     # A program without a period has no rounds at all.
-    has_idle_rounds = any(figures.figure("died_out").mean(row).value > 0 for row in rows)
+    has_idle_rounds = any(figures.make_figure("died_out").mean(row).value > 0 for row in rows)
     has_idle_rounds |= not all(
         row.get("has_period", True) for row in rows
     ) and figures.has_programs(rows)
     load_metrics = [
         name for name in _LOAD_METRICS if not (has_idle_rounds and name.endswith("_per_round"))
     ]
-    if load_metric.CROSSINGS in load_metrics and not load_metric.has_crossings(rows):
-        load_metrics.remove(load_metric.CROSSINGS)
+    if (
+        load_metric.INTER_SUBNET_SEND_RATE in load_metrics
+        and not load_metric.has_inter_subnet_send_rate(rows)
+    ):
+        load_metrics.remove(load_metric.INTER_SUBNET_SEND_RATE)
     load = max(
         load_metrics,
         key=lambda name: (
             sum(_covers_all_runs(row, name) for row in rows),
-            equal_terms.is_fair_load(name, rows),
+            measurement_checks.is_comparable_load(name, rows),
         ),
     )
     return [load] if any(_covers_all_runs(row, load) for row in rows) else []

@@ -176,7 +176,7 @@ class Pen:
         self, positions: Sequence[float], points: Sequence[Point], colour: str
     ) -> None:
         bars = [
-            (position, point.mean.low, point.mean.high, point.is_rough)
+            (position, point.mean.low, point.mean.high, point.has_too_few_runs)
             for position, point in zip(positions, points, strict=True)
             if point.is_exact and point.mean.low < point.mean.high
         ]

@@ -12,7 +12,7 @@ from difflib import get_close_matches
 from testbed.analysis import metrics
 from testbed.errors import UsageError
 from testbed.evaluation.effects.groups import advise_label
-from testbed.evaluation.rows import cell_summary, equal_terms, load_metric
+from testbed.evaluation.rows import cell_summary, load_metric, measurement_checks
 from testbed.reports.plots.general.cells import (
     SUBNET,
     PlotCell,
@@ -125,7 +125,7 @@ def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str
             f"{spell_option(role, name)}: that is a setting, not a metric; to draw one line per "
             f"value, use {spell_option('hue', name)}"
         )
-    if any(equal_terms.is_unmeasurable(name, cell.row) for cell in cells):
+    if any(measurement_checks.is_unmeasurable(name, cell.row) for cell in cells):
         reason, *_ = metric_lines.explain_unmeasurable_loads([cell.row for cell in cells])
         raise UsageError(f"{spell_option(role, name)}: {reason}")
     if not measured_metrics:

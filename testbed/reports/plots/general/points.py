@@ -12,7 +12,7 @@ import pandas as pd
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import host_clock
-from testbed.evaluation.rows import equal_terms, figures
+from testbed.evaluation.rows import figures, measurement_checks
 from testbed.reports.plots.general import labels, predictions
 from testbed.reports.plots.general.cells import PlotCell
 
@@ -33,9 +33,9 @@ class Point:
     """The mean that theory predicts, or NaN."""
 
     @property
-    def is_rough(self) -> bool:
+    def has_too_few_runs(self) -> bool:
         """Returns whether the runs are too few for a useful interval, which was cut at 0."""
-        return self.mean.is_rough and self.mean.low == 0
+        return self.mean.has_too_few_runs and self.mean.low == 0
 
     @property
     def is_exact(self) -> bool:
@@ -57,12 +57,12 @@ class Point:
     @property
     def omits_delay(self) -> bool:
         """Returns whether the point is censored because virtual time ignores the links' rates."""
-        return equal_terms.omits_delay(self.metric, self.cell.row)
+        return measurement_checks.omits_transmission_delay(self.metric, self.cell.row)
 
     @property
     def is_stopped(self) -> bool:
         """Returns whether the point is censored only because runs were stopped at their horizon."""
-        return 0 < self.unfinished <= figures.stopped(self.cell.row)
+        return 0 < self.unfinished <= figures.count_stopped_runs(self.cell.row)
 
     @property
     def count_label(self) -> str:
@@ -75,7 +75,7 @@ class Point:
 
 def make_point(cell: PlotCell, metric: str, predict: predictions.Predict | None) -> Point:
     """Returns the point of a metric in a cell. It has a prediction only if `predict` is given."""
-    metric_format = figures.figure(metric)
+    metric_format = figures.make_figure(metric)
     mean = metric_format.mean(cell.row)
     value, unfinished = mean.value, 0
     if bound := cell.lower_bounds.get(metric):
@@ -91,7 +91,7 @@ def agreed_on_outdated_data(cell: PlotCell, metric: str) -> bool:
     """Returns whether a metric is a time to agreement that the results table withholds, because the
     replicas agreed on the wrong data."""
     is_finished = metric == "rounds_to_agreement" and metric not in cell.lower_bounds
-    return is_finished and figures.figure("outdated").mean(cell.row).value > 0
+    return is_finished and figures.make_figure("outdated").mean(cell.row).value > 0
 
 
 def make_table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame:
@@ -109,7 +109,7 @@ def make_table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame
             "unfinished": 0 if point.omits_delay else point.unfinished,
             "at_least": point.value if point.unfinished else math.nan,
             "predicted": point.predicted,
-            "cost_until": figures.figure(point.metric).find_count_end(point.cell.row),
+            "cost_until": figures.make_figure(point.metric).find_count_end(point.cell.row),
         }
         setting_columns = [
             f"protocol.{name}" if name in point_fields else name for name in settings

@@ -41,9 +41,9 @@ def predict_mean(cell: PlotCell, metric: str) -> float:
     conditions = cell.conditions
     if cell.is_users or conditions.overlay or conditions.protocol not in ("push", "topology_aware"):
         return math.nan
-    if metric in (figures.LOAD, by_router.PACKETS):
+    if metric in (figures.CORE_LOAD_METRIC, by_router.PACKETS):
         return _predict_load(cell, metric) if metric in cell.row else math.nan
-    if metric == "residue" and not figures.stopped(cell.row):
+    if metric == "residue" and not figures.count_stopped_runs(cell.row):
         return _predict_residue(conditions)
     return _predict_rounds_to_all(conditions) if metric == "rounds_to_all" else math.nan
 
@@ -107,7 +107,7 @@ def _predict_load(cell: PlotCell, metric: str) -> float:
     conditions = cell.conditions
     if (saturated_prediction := predicted_load(conditions)) is not None:
         return _select_load(saturated_prediction, cell, metric)
-    if conditions.engine or conditions.run.linger_rounds or figures.stopped(cell.row):
+    if conditions.engine or conditions.run.linger_rounds or figures.count_stopped_runs(cell.row):
         return math.nan
     if not assume.ONE_PACKET.holds(conditions):  # the reference counts messages, not packets
         return math.nan
@@ -125,7 +125,7 @@ def _predict_load(cell: PlotCell, metric: str) -> float:
         )
         saturated = network_load(conditions.graph, UNIFORM, fan_out, conditions.counting_returns)
         return _select_load(saturated, cell, metric) * mean_gossiping_hosts / conditions.nodes
-    is_core_load = metric == figures.LOAD or cell.routers == conditions.graph.cores
+    is_core_load = metric == figures.CORE_LOAD_METRIC or cell.routers == conditions.graph.cores
     has_plain_core = (
         conditions.has_central_core
         and conditions.loses_only_at_receivers
@@ -148,7 +148,7 @@ def _predict_load(cell: PlotCell, metric: str) -> float:
 def _select_load(load: ExpectedLoad, cell: PlotCell, metric: str) -> float:
     """Returns the part of a predicted load that the metric measures: that of the core, of the
     cell's group of routers, or of all routers."""
-    if metric == figures.LOAD:
+    if metric == figures.CORE_LOAD_METRIC:
         return load.core
     if cell.routers is None:
         return sum(load.routers.values())

@@ -217,10 +217,12 @@ def _find_extent(
 ) -> tuple[list[float], float]:
     """Returns the means with the lower ends of their narrow intervals, and the highest value that
     the axis must show."""
-    narrow_intervals = [point.mean for point in points if point.is_exact and not point.is_rough]
+    narrow_intervals = [
+        point.mean for point in points if point.is_exact and not point.has_too_few_runs
+    ]
     lows = [*means, *(mean.low for mean in narrow_intervals if math.isfinite(mean.low))]
     highs = [*means, *(mean.high for mean in narrow_intervals if math.isfinite(mean.high))]
-    highs += [min(point.mean.high, 2 * point.value) for point in points if point.is_rough]
+    highs += [min(point.mean.high, 2 * point.value) for point in points if point.has_too_few_runs]
     high = max([*highs, *predictions]) or 1.0
     high = min(high, 1.0) if percent and max(means, default=0) <= 1 else high
     return lows, high

@@ -20,7 +20,7 @@ from matplotlib.lines import Line2D
 from testbed.analysis import metrics
 from testbed.errors import UsageError
 from testbed.evaluation.effects import pareto
-from testbed.evaluation.rows import equal_terms, figures
+from testbed.evaluation.rows import figures, measurement_checks
 from testbed.evaluation.rows.row_settings import capitalize
 from testbed.reports.plots.general import (
     drawing,
@@ -128,8 +128,12 @@ class TradeOffPlot(drawing.Plot):
         """The metric of how much arrived, if some cell lost something. A cell that is fast or cheap
         because it delivers less beats no rival."""
         rows = [cell.row for cell in self.cells if figures.has_result(cell.row)]
-        stated = figures.of(rows)
-        if not stated.topic or stated.topic.best is None or all(map(stated.is_whole, rows)):
+        stated = figures.choose_summary_figures(rows)
+        if (
+            not stated.topic
+            or stated.topic.best is None
+            or all(map(stated.is_complete_success, rows))
+        ):
             return []
         return [stated.topic.metric]
 
@@ -147,7 +151,9 @@ class TradeOffPlot(drawing.Plot):
         return found
 
     def _make_rival(self, cell: PlotCell, x: str, y: str) -> pareto.Candidate:
-        means = {name: figures.figure(name).mean(cell.row) for name in (x, y, *self.reach_metrics)}
+        means = {
+            name: figures.make_figure(name).mean(cell.row) for name in (x, y, *self.reach_metrics)
+        }
         censored = {name: self.points[name, cell] for name in (x, y)}
         censored = {name: point for name, point in censored.items() if point.unfinished}
         for name, point in censored.items():
@@ -170,9 +176,9 @@ class TradeOffPlot(drawing.Plot):
         """Returns the cell's settings that no legend entry or panel gives."""
         settings = [name for name in self.layout.x if cell.settings.get(name) is not None]
         name = labels.describe_group(cell, settings, self.cells)
-        stated = figures.of([cell.row])
-        if {*self.reach_metrics} - {*self.layout.y} and not stated.is_whole(cell.row):
-            share = figures.part_of(100 * stated.share(cell.row), 100)
+        stated = figures.choose_summary_figures([cell.row])
+        if {*self.reach_metrics} - {*self.layout.y} and not stated.is_complete_success(cell.row):
+            share = figures.format_part_of_whole(100 * stated.share(cell.row), 100)
             return f"{name}, {share}% arrives".removeprefix(", ")
         return name
 
@@ -274,7 +280,7 @@ class TradeOffPlot(drawing.Plot):
                     f"No point is marked, because neither high nor low values of {name} are better."
                 )
         rows = [cell.row for cell in self.cells]
-        if any(not equal_terms.is_fair_load(name, rows) for name in self.layout.y):
+        if any(not measurement_checks.is_comparable_load(name, rows) for name in self.layout.y):
             yield "Loads and costs that were measured over unequal periods are ranked separately."
         if any(
             name.startswith(("core_", "between_groups_", "busiest_router_"))

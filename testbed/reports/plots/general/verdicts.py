@@ -56,7 +56,7 @@ def judge_rows(rows: Sequence[Row], cells: Sequence[Conditions]) -> list[dict[Cl
         for at, each in alike:
             mean = cell_row.get_entry(rows[at], bound.metric).get("mean")
             # A point on the right side of its line would seem to contradict the verdict.
-            seems_kept = mean is not None and Bound(**each["claim"]).keeps(mean)
+            seems_kept = mean is not None and Bound(**each["claim"]).is_met_by(mean)
             why = " by some runs" if seems_kept and each["verdict"] == REFUTED else ""
             words[at][claim] = bound_claims.name_verdict(each) + why
     return words
@@ -95,8 +95,8 @@ def list_lines(bound: Bound) -> tuple[float, ...]:
     """Returns the values at which a bound's lines are drawn, in the unit of the plot. If the metric
     is 0 or 1 in each run, that is the mean which the bound's share of runs implies."""
     if limits_share_of_runs(bound):
-        return (bound.share if bound.keeps(1) else 1 - bound.share,)
-    factor = figures.figure(bound.metric).factor
+        return (bound.share if bound.is_met_by(1) else 1 - bound.share,)
+    factor = figures.make_figure(bound.metric).factor
     return tuple(
         factor * x for x in (bound.least, bound.most) if x is not None and math.isfinite(x)
     )
@@ -106,7 +106,7 @@ def get_percentiles(row: Row, metric: str) -> dict[float, float]:
     """Returns the percentiles of the runs that the bounds on a metric limit, by their rank and in
     the unit of the plot. Infinite ones are left out."""
     return {
-        rank: figures.figure(metric).factor * value
+        rank: figures.make_figure(metric).factor * value
         for each in row.get("bounds", ())
         if each["metric"] == metric and not limits_share_of_runs(Bound(**each["claim"]))
         for rank, value in each.get("percentiles", ())

@@ -89,7 +89,7 @@ def _collect_series(tables: Sequence[RunTables]) -> list[by_size.Series]:
     for protocol in ("centralized", "tree"):
         for arm in proportions.select_arms(tables, protocol):
             lossless = assume.hold((assume.NO_FAULTS, assume.NO_LOSS), arm.cells)
-            if lossless and arm.cells[0].run.kind == "stream" and len(arm.healthy):
+            if lossless and arm.cells[0].run.kind == "stream" and len(arm.valid_runs):
                 arms.append(arm)
     all_series = []
     for scheme in SCHEMES:

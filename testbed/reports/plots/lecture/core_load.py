@@ -15,7 +15,7 @@ from testbed.analysis.queries import program_runs
 from testbed.analysis.queries.load import added_load
 from testbed.analysis.stats import estimates
 from testbed.evaluation.rows import row_settings
-from testbed.evaluation.rows.figures import LOAD
+from testbed.evaluation.rows.figures import CORE_LOAD_METRIC
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
 from testbed.reports.plots.general import by_size
@@ -23,7 +23,7 @@ from testbed.reports.plots.general.predictions import predict_mean
 from testbed.reports.plots.style import captions, mean_intervals, theme
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import predicted_load
-from testbed.verdicts.selection import Arm, select_saturated_arms
+from testbed.verdicts.selection import ComparableRuns, select_saturated_arms
 
 TITLE = "packets through the core router per round"
 NEEDS = (
@@ -41,18 +41,18 @@ def fits(tables: Sequence[RunTables]) -> bool:
     return _has_curves(_select_arms(tables)) or len(general.cells_of(tables)) == 1
 
 
-def _select_arms(tables: Sequence[RunTables]) -> list[Arm]:
+def _select_arms(tables: Sequence[RunTables]) -> list[ComparableRuns]:
     arms = [
         arm for p in selection.list_protocols(tables) for arm in select_saturated_arms(tables, p)
     ]
-    return [arm for arm in arms if arm.rows["core_packets"].notna().all() and len(arm.healthy)]
+    return [arm for arm in arms if arm.rows["core_packets"].notna().all() and len(arm.valid_runs)]
 
 
-def _has_curves(arms: Sequence[Arm]) -> bool:
+def _has_curves(arms: Sequence[ComparableRuns]) -> bool:
     """Returns whether each arm can be drawn as a line against N: the arms are few, each has
     several sizes, and no load is 0, which a logarithmic axis cannot show."""
     return len(arms) <= NAMED and all(
-        len(arm.sizes) > 1 and arm.healthy.groupby("nodes")["core_packets"].sum().all()
+        len(arm.sizes) > 1 and arm.valid_runs.groupby("nodes")["core_packets"].sum().all()
         for arm in arms
     )
 
@@ -62,9 +62,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return _draw_multicasts(tables)
     if not _has_curves(arms):
         cells = selection.select_cells(tables, lambda cell: cell.run.kind == "saturated")
-        view = general.View(y=selection.select_measured(cells, [LOAD]))
+        view = general.View(y=selection.select_measured(cells, [CORE_LOAD_METRIC]))
         return general.draw(cells, view) if view.y else None
-    all_series = by_size.make_growth_series(tables, arms, LOAD)
+    all_series = by_size.make_growth_series(tables, arms, CORE_LOAD_METRIC)
     notes = ["Both directions are counted."]
     notes += map(_describe_growth, all_series, row_settings.name_arms(arms))
     if unmet := next(filter(None, map(_find_unmet_assumption, arms)), ""):
@@ -74,7 +74,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     fitting = [arm for arm in arms if not _find_unmet_assumption(arm)]
     chart = by_size.Chart(
         TITLE if single else "packets through the core per round",
-        (LOAD,),
+        (CORE_LOAD_METRIC,),
         claim=captions.name_claims(fitting, {"push": "C11", "topology_aware": "C12"}),
         note=" ".join(filter(None, notes)),
         yscale="log",
@@ -95,7 +95,7 @@ def _draw_multicasts(tables: Sequence[RunTables]) -> Figure | None:
     return general.draw(cells, general.View(y=load), title=title, note=note)
 
 
-def _find_unmet_assumption(arm: Arm) -> str:
+def _find_unmet_assumption(arm: ComparableRuns) -> str:
     """Returns an assumption of the predicted load that the arm breaks; "" if it breaks none."""
     if arm.protocol not in predicted_load.LAWS:  # it has no prediction in any case
         return assume.unmet(predicted_load.KNOWN_LOAD, arm.cells)
@@ -104,25 +104,25 @@ def _find_unmet_assumption(arm: Arm) -> str:
 
 def _describe_growth(series: by_size.Series, name: str) -> str:
     """Returns a sentence with the fitted and the predicted exponent; "" if there is neither."""
-    loads, parts = series.estimate_means(LOAD), []
+    loads, parts = series.estimate_means(CORE_LOAD_METRIC), []
     if len(loads) >= 3 and all(math.isfinite(load.se) for load in loads.values()):
         exponent = estimates.exponent([*loads], [*loads.values()])
         numbers = exponent.value, *exponent.interval(mean_intervals.LEVEL)
         a, low, high = (round(x, 3) + 0.0 for x in numbers)  # adding 0.0 turns -0.0 into 0.0
         parts.append(f"grows like Nᵃ, a = {a:.3f} [{low:.3f}, {high:.3f}]")
-    predicted = {n: predict_mean(cell, LOAD) for n, cell in series.cells.items()}
+    predicted = {n: predict_mean(cell, CORE_LOAD_METRIC) for n, cell in series.cells.items()}
     if all(load > 0 for load in predicted.values()):
         parts.append(_describe_prediction(series.arm, predicted))
     return f"{name}: {'; '.join(parts)}." if parts else ""
 
 
-def _describe_prediction(arm: Arm, predicted: Mapping[int, float]) -> str:
+def _describe_prediction(arm: ComparableRuns, predicted: Mapping[int, float]) -> str:
     """Returns the caption's text for the predicted load. Only two equal subnets have a short
     formula."""
     growth = f"a = {round(predicted_load.fit_predicted_exponent(predicted), 3) + 0.0:.3f}"
     arrives = set()
     if assume.hold(assume.KNOWN_CORE_LOAD, arm.cells):
-        arrives = {round(fmean(cell.reaching_core), 9) for cell in arm.cells}
+        arrives = {round(fmean(cell.compute_core_fractions), 9) for cell in arm.cells}
     if len(arrives) != 1:
         return f"predicted from the routes and losses: {growth}"
     fan_out, share = int(arm.conditions["fan_out"]), arrives.pop()

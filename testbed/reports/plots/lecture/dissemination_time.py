@@ -19,7 +19,7 @@ from testbed.reports.plots.general import by_size, predictions
 from testbed.reports.plots.style import captions, theme
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import rules, user_protocols
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 
 TITLE = "rounds to reach every host"
 NEEDS = (
@@ -63,7 +63,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return by_size.draw(all_series, chart)
 
 
-def _select_arms(tables: Sequence[RunTables], protocols: Sequence[str]) -> list[Arm]:
+def _select_arms(tables: Sequence[RunTables], protocols: Sequence[str]) -> list[ComparableRuns]:
     """Returns the arms with enough sizes and a finished run. A shipped protocol's arm counts only
     if it gossips forever."""
     brought = {name for t in tables for name in program_runs.get_programs(t)}
@@ -74,7 +74,7 @@ def _select_arms(tables: Sequence[RunTables], protocols: Sequence[str]) -> list[
         for arm in select_dissemination_arms(tables, p)
         if (arm.conditions["retention"] == "forever" or p in brought)
         and len(arm.sizes) >= LEAST_SIZES
-        and np.isfinite(arm.healthy[METRIC]).any()
+        and np.isfinite(arm.valid_runs[METRIC]).any()
     ]
 
 

@@ -23,7 +23,7 @@ from testbed.reports.plots.style import captions, theme
 from testbed.reports.plots.view import INK
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts.assumptions import LOSS_RATIO_ONLY
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 
 TITLE = "how far multicasts reach, and how many die out"
 NEEDS = "it needs runs that may die out, such as the experiments infect_and_die and early_death"
@@ -39,18 +39,20 @@ def fits(tables: Sequence[RunTables]) -> bool:
     return len(_select_arms(tables)) <= _MOST_PANELS
 
 
-def _select_arms(tables: Sequence[RunTables]) -> list[Arm]:
+def _select_arms(tables: Sequence[RunTables]) -> list[ComparableRuns]:
     arms = selection.split_by_size(
         [arm for arm in select_dissemination_arms(tables, "push") if _describe_condition(arm)]
     )
-    arms = [arm for arm in arms if arm.healthy["reach"].notna().all() and _has_ended(tables, arm)]
+    arms = [
+        arm for arm in arms if arm.valid_runs["reach"].notna().all() and _has_ended(tables, arm)
+    ]
     return sorted(arms, key=lambda arm: (arm.conditions["fan_out"], arm.cells[0].path_loss))
 
 
-def _has_ended(tables: Sequence[RunTables], arm: Arm) -> bool:
+def _has_ended(tables: Sequence[RunTables], arm: ComparableRuns) -> bool:
     """Returns whether an arm's multicasts with a small reach have died out, and were not just
     stopped at the horizon."""
-    small = arm.healthy[arm.healthy["reach"] < die_out.SMALL]
+    small = arm.valid_runs[arm.valid_runs["reach"] < die_out.SMALL]
     return arm.meets(*assume.INSTANT, assume.watched(rounds=8)) or not any(
         (
             outcomes.tabulate_outcomes(tables[int(str(place))])["ended"][runs] == outcomes.HORIZON
@@ -75,7 +77,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     panels[0].set_ylabel("fraction of multicasts")
     panels[0].yaxis.set_major_formatter(theme.make_percent_formatter())
     theme.set_title(figure, "C7" if any(arm.meets(*_BRANCHING) for arm in arms) else "", TITLE)
-    counts = " and ".join(dict.fromkeys(str(len(arm.healthy)) for arm in arms))
+    counts = " and ".join(dict.fromkeys(str(len(arm.valid_runs)) for arm in arms))
     theme.set_footnote(
         figure,
         f"n = {counts} multicasts per panel; hosts that failed after delivery count as reached. "
@@ -87,7 +89,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _describe_condition(arm: Arm) -> str:
+def _describe_condition(arm: ComparableRuns) -> str:
     """Describes an arm's fan-out and its faults or loss, for the title of its panel; "" for an arm
     that is not drawn."""
     c = arm.conditions
@@ -99,7 +101,7 @@ def _describe_condition(arm: Arm) -> str:
     return ""
 
 
-def _make_panel_title(arm: Arm, arms: Sequence[Arm]) -> str:
+def _make_panel_title(arm: ComparableRuns, arms: Sequence[ComparableRuns]) -> str:
     """Returns the title of an arm's panel, with the settings that tell it from other arms of the
     same description."""
     alike = [
@@ -111,8 +113,10 @@ def _make_panel_title(arm: Arm, arms: Sequence[Arm]) -> str:
     return "\n".join([_describe_condition(arm), *settings])
 
 
-def _draw_panel(panel: Axes, arm: Arm, style: theme.SeriesStyle, predicted: float | None) -> None:
-    reach = arm.healthy["reach"].to_numpy(dtype=float)
+def _draw_panel(
+    panel: Axes, arm: ComparableRuns, style: theme.SeriesStyle, predicted: float | None
+) -> None:
+    reach = arm.valid_runs["reach"].to_numpy(dtype=float)
     weights = np.full(len(reach), 1 / len(reach))
     panel.hist(
         reach, bins=[k / 20 for k in range(21)], weights=weights, color=style.colour, alpha=0.85
@@ -130,7 +134,7 @@ def _draw_panel(panel: Axes, arm: Arm, style: theme.SeriesStyle, predicted: floa
     panel.set_xlabel("fraction of hosts reached")
 
 
-def _predict_extinction(arm: Arm) -> float | None:
+def _predict_extinction(arm: ComparableRuns) -> float | None:
     c = arm.conditions
     if arm.faults:
         known = (c["fan_out"], arm.sizes) == (2, [64])

@@ -13,7 +13,7 @@ from matplotlib.figure import Figure
 from testbed.analysis.queries.conditions import Conditions, find_differences
 from testbed.analysis.stats.estimates import Proportion
 from testbed.evaluation.rows import cell_row, figures
-from testbed.evaluation.rows.cell_summary import LEVEL
+from testbed.evaluation.rows.cell_summary import CONFIDENCE_LEVEL
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
 from testbed.reports.plots.general import labels, points, predictions
@@ -49,13 +49,13 @@ def _count_deliveries(cell: general.PlotCell) -> general.PlotCell:
     """Returns the cell with the union of Student's and the binomial interval for its residue, which
     also exists if no run missed a host. Each delivery is a trial, unless faults or bursts of loss
     can affect many hosts at once."""
-    mean, conditions = figures.figure("residue").mean(cell.row), cell.conditions
+    mean, conditions = figures.make_figure("residue").mean(cell.row), cell.conditions
     if not mean.is_testable:
         return cell
     is_independent = not (conditions.faults or conditions.has_bursts)
     trials = mean.samples * (max(1, cell.row["nodes"] - 1) if is_independent else 1)
-    binomial = Proportion(round(mean.value * trials), trials).interval(LEVEL)
-    student = mean.estimate.interval(LEVEL)
+    binomial = Proportion(round(mean.value * trials), trials).interval(CONFIDENCE_LEVEL)
+    student = mean.estimate.interval(CONFIDENCE_LEVEL)
     residue = {
         **cell_row.get_entry(cell.row, "residue"),
         "low": max(0.0, min(binomial.low, student.low)),
@@ -95,7 +95,7 @@ def _judge_fan_outs(line: Sequence[general.PlotCell]) -> str:
         fan_out = cell.settings["fan_out"]
         if point.mean.high <= _GOAL.value:
             verdict = "enough"
-        elif figures.stopped(cell.row):
+        elif figures.count_stopped_runs(cell.row):
             verdict = "undecided (raise horizon_rounds)"
         else:
             verdict = "too small" if point.mean.low > _GOAL.value else "undecided (too few runs)"

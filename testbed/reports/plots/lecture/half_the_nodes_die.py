@@ -30,7 +30,7 @@ from testbed.reports.plots.lecture.half_the_packets_die import (
 from testbed.reports.plots.style import theme
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import rules
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 TITLE = "time to the last survivor with half of the hosts dead"
 NEEDS = "it needs push with half of the hosts killed, such as the experiment half_the_nodes_die"
@@ -74,7 +74,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _describe_slowdown(dead: Arm, clean: Arm) -> str:
+def _describe_slowdown(dead: ComparableRuns, clean: ComparableRuns) -> str:
     """Returns sentences with the factor between the two lines, and with the factor that C6 tests.
     The first is smaller, because half as many hosts must be reached."""
     text = f" The failures make the mean time {format_slowdown(dead, clean)} times as long."
@@ -86,7 +86,7 @@ def _describe_slowdown(dead: Arm, clean: Arm) -> str:
     return text
 
 
-def _estimate_factor_at_equal_reliability(dead: Arm, clean: Arm) -> float:
+def _estimate_factor_at_equal_reliability(dead: ComparableRuns, clean: ComparableRuns) -> float:
     """Returns the geometric mean over the sizes; NaN if a group is too small for it."""
     ratios = []
     for nodes in clean.sizes:
@@ -98,7 +98,7 @@ def _estimate_factor_at_equal_reliability(dead: Arm, clean: Arm) -> float:
     return geometric_mean(ratios)
 
 
-def _predict_times(dead: Arm, divisor: int, loss_ratio: float) -> dict[int, float]:
+def _predict_times(dead: ComparableRuns, divisor: int, loss_ratio: float) -> dict[int, float]:
     """Returns the mean times of the reference simulation for N / `divisor` live hosts, by N; empty
     if the reference does not apply."""
     if not dead.meets(assume.FREE_TIMING, *assume.LOSS_RATIO_ONLY):
@@ -107,7 +107,7 @@ def _predict_times(dead: Arm, divisor: int, loss_ratio: float) -> dict[int, floa
     return {n: rules.expected_time(n // divisor, conditions).value for n in dead.sizes if n >= 4}
 
 
-def _restrict_to_sizes(arm: Arm | None, sizes: Collection[int]) -> Arm | None:
+def _restrict_to_sizes(arm: ComparableRuns | None, sizes: Collection[int]) -> ComparableRuns | None:
     """Returns the arm with only these sizes; None if it has none of them."""
     if arm is None or {*sizes}.isdisjoint(arm.sizes):
         return None

@@ -22,7 +22,7 @@ from testbed.reports.plots.general import by_size
 from testbed.reports.plots.style import theme
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts.rules import mean_time
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 TITLE = "half of the packets lost"
 NEEDS = "it needs push with and without 50% loss, such as the experiment half_the_packets_die"
@@ -78,23 +78,23 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return by_size.draw(all_series, chart)
 
 
-def format_slowdown(slow: Arm, fast: Arm) -> str:
+def format_slowdown(slow: ComparableRuns, fast: ComparableRuns) -> str:
     """Formats the range of the ratio of two mean times over the shared sizes: `1.9 to 2.0`."""
     sizes = _find_shared_sizes(slow, fast)
     ratios = [mean_time(slow, n).value / mean_time(fast, n).value for n in sizes]
     return " to ".join(dict.fromkeys(f"{end(ratios):.1f}" for end in (min, max)))
 
 
-def _find_shared_sizes(one: Arm, other: Arm) -> set[int]:
+def _find_shared_sizes(one: ComparableRuns, other: ComparableRuns) -> set[int]:
     return {*one.sizes} & {*other.sizes}
 
 
-def _is_drawable(arm: Arm) -> bool:
+def _is_drawable(arm: ComparableRuns) -> bool:
     halved = ADDED_LOSS, assume.setting("loss_ratio", 0, LOSS)
     return arm.meets(assume.KEEP_GOSSIPING, assume.NO_FAULTS, *halved) and has_complete_times(arm)
 
 
-def has_complete_times(arm: Arm) -> bool:
+def has_complete_times(arm: ComparableRuns) -> bool:
     """Returns whether each size of an arm has at least two healthy runs, all of which reached every
     host."""
     values = [arm.values(METRIC, n) for n in arm.sizes]

@@ -148,7 +148,7 @@ def _select_runs(tables: Sequence[RunTables]) -> pd.DataFrame:
     Runs of trees have the survivors that were cut off. Without runs of trees the result is empty.
     """
     frames = variant_names.add_variant_column(
-        tables, [*map(_read_runs, tables)], among="way", beside=("nodes",)
+        tables, [*map(_read_runs, tables)], group_column="way", omitted_settings=("nodes",)
     )
     placed = [frame.assign(place=place) for place, frame in enumerate(frames)]
     runs = pd.concat(placed, ignore_index=True)

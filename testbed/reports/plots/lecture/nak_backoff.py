@@ -19,7 +19,7 @@ from testbed.claims.rules import srm_arms
 from testbed.records.tables import RunTables
 from testbed.reports.plots.style import captions, theme
 from testbed.reports.plots.style.renaming import rename
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 TITLE = "requests while a repair is delayed"
 NEEDS = (
@@ -79,7 +79,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=columns)
 
 
-def _find_backoff_pair(tables: Sequence[RunTables]) -> dict[str, Arm]:
+def _find_backoff_pair(tables: Sequence[RunTables]) -> dict[str, ComparableRuns]:
     """Returns the first two arms that differ only in backoff, under the key "backoff" (switched
     off) and "" (switched on); empty if there are none."""
     for off, on in product(_select_arms(tables), repeat=2):
@@ -92,22 +92,22 @@ def _find_backoff_pair(tables: Sequence[RunTables]) -> dict[str, Arm]:
     return {}
 
 
-def _select_arms(tables: Sequence[RunTables]) -> list[Arm]:
+def _select_arms(tables: Sequence[RunTables]) -> list[ComparableRuns]:
     return [
         arm
         for arm in srm_arms.select_shared_loss_arms(tables)
         if srm_arms.has_late_repairs(arm)
         and any(srm_arms.has_standard_mechanisms(arm, but=off) for off in VARIANTS)
-        and len(arm.healthy)
+        and len(arm.valid_runs)
     ]
 
 
 def _list_request_times(
-    tables: Sequence[RunTables], arm: Arm, nodes: int
+    tables: Sequence[RunTables], arm: ComparableRuns, nodes: int
 ) -> list[NDArray[np.float64]]:
     """Returns the times of the requests for each loss of an arm, in network delays since the first
     request. Runs in which no copy arrived are left out, because their delay is not known."""
-    rows = arm.healthy[arm.healthy["nodes"] == nodes]
+    rows = arm.valid_runs[arm.valid_runs["nodes"] == nodes]
     names = rows[["directory", *srm_losses.NAME]].astype(int).itertuples(index=False, name=None)
     times = [srm_losses.list_request_times(tables[place], loss) for place, *loss in names]
     return [each for each in times if np.isfinite(each).all()]

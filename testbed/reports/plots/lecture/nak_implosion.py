@@ -17,7 +17,7 @@ from testbed.reports.plots import general
 from testbed.reports.plots.general import by_size
 from testbed.reports.plots.style import theme
 from testbed.verdicts import assumptions as assume
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 TITLE = "requests for one packet that all receivers lost"
 NEEDS = (
@@ -69,7 +69,7 @@ def _predict_requests(cell: general.PlotCell, metric: str) -> float:
     return srm_star.expected_requests(nodes, float(options["c2"]))
 
 
-def _select_arms(tables: Sequence[RunTables]) -> list[Arm]:
+def _select_arms(tables: Sequence[RunTables]) -> list[ComparableRuns]:
     """Returns the SRM arms in which all receivers lose a packet, repairs come soon, and at most one
     of suppression and random delays is switched off."""
     return [
@@ -77,5 +77,5 @@ def _select_arms(tables: Sequence[RunTables]) -> list[Arm]:
         for arm in srm_arms.select_shared_loss_arms(tables)
         if any(srm_arms.has_standard_mechanisms(arm, but=name) for name in VARIANTS)
         and not srm_arms.has_late_repairs(arm)
-        and len(arm.healthy)
+        and len(arm.valid_runs)
     ]

@@ -35,7 +35,7 @@ _COUNTED = (
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     arms = _select_arms(tables)
-    if not arms or arms[0].healthy["nodes"].nunique() < 2:
+    if not arms or arms[0].valid_runs["nodes"].nunique() < 2:
         return None
     arm = arms[0]
     reports = _count_reports_per_multicast(arm.cells[0])
@@ -77,7 +77,7 @@ def _count_reports_per_multicast(cell: Conditions) -> float:
     return cell.run.interval_s / period_s if period_s else 1.0
 
 
-def _select_arms(tables: Sequence[RunTables]) -> list[selection.Arm]:
+def _select_arms(tables: Sequence[RunTables]) -> list[selection.ComparableRuns]:
     frames = [selection.arm_rows(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
     selected = [f[f[IN_NETWORK].notna() & (f["subnets"] > 1)] for f in frames]
     return selection.group_into_arms(selected, rmtp_statuses.PROTOCOL)

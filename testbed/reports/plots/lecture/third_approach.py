@@ -17,7 +17,7 @@ from matplotlib.figure import Figure
 from agents import registry
 from agents.options import describe, make
 from testbed.analysis.queries import cell_conditions, program_runs
-from testbed.evaluation.rows import equal_terms, protocol_costs, row_settings, variant_names
+from testbed.evaluation.rows import measurement_checks, protocol_costs, row_settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import general
@@ -83,7 +83,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
         return None
     numbers["at_source"] = numbers["source"] + numbers["source_heard_control"]
     styles = theme.variant_styles(
-        sorted(set(numbers[variant_names.VARIANT].itertuples(index=False, name=None)))
+        sorted(set(numbers[variant_names.VARIANT_COLUMNS].itertuples(index=False, name=None)))
     )
     losses, largest = sorted(set(numbers["loss_ratio"])), int(numbers["nodes"].max())
     # The middle loss: without loss, nothing needs repair, and at the highest loss some protocols
@@ -237,8 +237,8 @@ def _describe_measurement(tables: Sequence[RunTables]) -> dict[str, str]:
     rows = [cell.row for cell in general.cells_of(tables)]
     partial = {row["protocol"] for row in rows if row["cost_until"]}
     until, rounds = (
-        equal_terms.describe_partial_costs("core_packets_per_multicast", rows),
-        equal_terms.describe_rounds_of_rows(rows),
+        measurement_checks.describe_partial_costs("core_packets_per_multicast", rows),
+        measurement_checks.describe_rounds_of_rows(rows),
     )
     return {
         "control": "Control packets are counted while the source sends.",

@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 
 from testbed.analysis.queries import arrival_times, cell_conditions
 from testbed.analysis.queries.conditions import Conditions, find_differences
-from testbed.evaluation.rows import cell_row, cell_summary, equal_terms, figures, long_values
+from testbed.evaluation.rows import cell_row, cell_summary, figures, long_values, measurement_checks
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.row_settings import format_setting
 from testbed.experiment.expect.metric_traits import PERCENTILES
@@ -47,8 +47,8 @@ class Curve(NamedTuple):
     @property
     def _marked_ms(self) -> float:
         """The 95th percentile; infinite if only a lower bound is known."""
-        is_known = not equal_terms.is_lower_bound("p95", self.row)
-        return figures.figure("p95").mean(self.row).value if is_known else math.inf
+        is_known = not measurement_checks.is_lower_bound("p95", self.row)
+        return figures.make_figure("p95").mean(self.row).value if is_known else math.inf
 
 
 class _Run(NamedTuple):
@@ -102,13 +102,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
             axes.fill_between(times, *band, color=style.colour, alpha=0.2, lw=0)
         else:
             notes.append(" The intervals are too wide to draw; see the CSV file.")
-        if math.isfinite(curve._marked_ms) and not figures.removed(curve.row):
+        if math.isfinite(curve._marked_ms) and not figures.count_removed_hosts(curve.row):
             (dot,) = axes.plot(
                 curve._marked_ms / unit_ms, _MARKED_SHARE, style.marker, gid="marked"
             )
             dot.set(color=style.colour, ms=theme.scale_mark(6), mew=0, zorder=3)
             notes.append(" Filled markers: the 95th percentile of all deliveries.")
-        if equal_terms.omits_delay("p95", curve.row):
+        if measurement_checks.omits_transmission_delay("p95", curve.row):
             notes.append(f" {captions.OMITTED_DELAY}")
         entries.append((line, _make_legend_label(curve, unit, unit_ms)))
     axes.axhline(_MARKED_SHARE, color=theme.GREY, lw=0.8, ls=":")
@@ -147,14 +147,16 @@ def _choose_styles(curves: Sequence[Curve]) -> theme.SeriesStyles:
 
 def _make_legend_label(curve: Curve, unit: str, unit_ms: float) -> str:
     name, p95 = curve.name, cell_row.get_entry(curve.row, "seconds_to_p95")
-    removed = figures.removed(curve.row)
+    removed = figures.count_removed_hosts(curve.row)
     gone, whose = (f"{removed:.3g} dead or cut off, ", " of the others") if removed else ("", "")
-    if equal_terms.omits_delay("p95", curve.row):
-        least = figures.figure("p95").mean(curve.row).value / unit_ms
-        return f"{name}: {gone}p95{whose} ≥ {figures.number(least, 3)} {unit}"
+    if measurement_checks.omits_transmission_delay("p95", curve.row):
+        least = figures.make_figure("p95").mean(curve.row).value / unit_ms
+        return f"{name}: {gone}p95{whose} ≥ {figures.format_number(least, 3)} {unit}"
     if math.isinf(curve._marked_ms):
         return f"{name}: {gone}{p95['n'] - p95['infinite']} of {p95['n']} runs reach 95%{whose}"
-    return f"{name}: {gone}p95{whose} = {figures.number(curve._marked_ms / unit_ms, 3)} {unit}"
+    return (
+        f"{name}: {gone}p95{whose} = {figures.format_number(curve._marked_ms / unit_ms, 3)} {unit}"
+    )
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
@@ -165,7 +167,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
 
 def _describe_absent_hosts(curves: Sequence[Curve]) -> str:
     note = " Hosts that are dead or cut off at the end count as not reached."
-    return note if any(figures.removed(curve.row) for curve in curves) else ""
+    return note if any(figures.count_removed_hosts(curve.row) for curve in curves) else ""
 
 
 def _tabulate_curve(curve: Curve) -> pd.DataFrame:
@@ -200,7 +202,7 @@ def _compute_curves(tables: RunTables) -> list[Curve]:
         return []
     rows = [cell.row for cell in general.cells_of([tables]) if "p95" in cell.row]
     rows = [row for row in rows if row["nodes"] == max(each["nodes"] for each in rows)]
-    healthy = tables.healthy()
+    healthy = tables.valid_runs()
     cells = dict(zip(healthy["run"], healthy["cell"], strict=True))
     # A share is of all hosts, but only arrivals at correct hosts are due.
     correct = dict(zip(healthy["run"], healthy["survivors"] / healthy["nodes"], strict=True))
@@ -218,6 +220,6 @@ def _compute_curves(tables: RunTables) -> list[Curve]:
             at,
             np.array([run.compute_shares(at) * run.correct_share for run in runs[row["cell"]]]),
         )
-        for name, row in zip(cell_summary.names(rows), rows, strict=True)
+        for name, row in zip(cell_summary.make_row_labels(rows), rows, strict=True)
         if runs[row["cell"]]
     ]

@@ -80,7 +80,7 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     for name in roles.y:
         for cell in cells:
             column = runs_by_row[id(cell.row)].reindex(columns=[name])[name].dropna()
-            values[name, cell] = figures.figure(name).factor * column.to_numpy(float)
+            values[name, cell] = figures.make_figure(name).factor * column.to_numpy(float)
         if not any(len(values[name, cell]) for cell in cells):
             raise UsageError(f"{spell_option('y', name)}: {_explain_missing_runs(name)}")
     with theme.style_context():

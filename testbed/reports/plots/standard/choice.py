@@ -50,7 +50,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     rows = [cell.row for cell in rivals]
     if len(rivals) < FEWEST or figures.has_detection_only(rows):
         return None
-    stated = figures.of(rows)
+    stated = figures.choose_summary_figures(rows)
     if stated.time is None or stated.cost is None:
         return None
     costs = [*(load.metric for load in load_metric.choose_loads(rows)), stated.cost.metric, COPIES]
@@ -107,7 +107,7 @@ class _ChoicePlot(trade_off.TradeOffPlot):
     def _make_table(self) -> pd.DataFrame:
         """Returns a row for each point, with the same columns as the tables of other plots with
         fixed axes."""
-        rows, names = [], cell_summary.names([cell.row for cell in self.cells])
+        rows, names = [], cell_summary.make_row_labels([cell.row for cell in self.cells])
         for number, panel in enumerate(self.grid.values(), 1):
             metrics = {"x": panel.x[0], "y": panel.metric}
             for name, cell in zip(names, self.cells, strict=True):

@@ -19,7 +19,7 @@ from testbed.analysis.queries.spread import select_correct_nodes, tabulate_delay
 from testbed.analysis.theory import logistic
 from testbed.errors import UsageError
 from testbed.evaluation.rows import row_settings
-from testbed.evaluation.rows.equal_terms import describe_round_lengths
+from testbed.evaluation.rows.measurement_checks import describe_round_lengths
 from testbed.records import computed
 from testbed.records.tables import RunTables
 from testbed.reports.plots import plotted_values, reference_means, selection
@@ -32,7 +32,7 @@ from testbed.spelling import spell_option
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import rules
 from testbed.verdicts.assumptions import LOSS_RATIO_ONLY, NO_FAULTS
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 
 TITLE = "how a multicast spreads"
 NEEDS = (
@@ -56,7 +56,7 @@ def fits(tables: Sequence[RunTables]) -> bool:
 class _Series(NamedTuple):
     """The runs of one cell."""
 
-    arm: Arm
+    arm: ComparableRuns
     cell: Conditions
     curves: Floats
     style: theme.SeriesStyle
@@ -117,7 +117,7 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
 
 def _collect_series(
     tables: Sequence[RunTables],
-    every: Sequence[Arm],
+    every: Sequence[ComparableRuns],
     protocols: Sequence[str],
     largest: int,
     hue: str,
@@ -314,7 +314,7 @@ def _split_by_subnet(
 
 def compute_infection_times(
     tables: Sequence[RunTables],
-    arm: Arm,
+    arm: ComparableRuns,
     nodes: int,
     hosts: range | None = None,
     has_source: bool | None = None,
@@ -324,7 +324,7 @@ def compute_infection_times(
     places are NaN. Only the nodes in `hosts` count, by default all. Unless `has_source` is None,
     only the runs count whose source is among them, or only the others."""
     hosts = hosts or range(nodes)
-    wanted = arm.healthy[arm.healthy["nodes"] == nodes]
+    wanted = arm.valid_runs[arm.valid_runs["nodes"] == nodes]
     rows = []
     for place, of_directory in wanted.groupby("directory"):
         one = tables[int(str(place))]
@@ -385,7 +385,7 @@ def _draw_series(axes: Axes, series: _Series, times: Floats, round_s: float) -> 
     return entries
 
 
-def _predict_median(arm: Arm, nodes: int, times: Floats) -> list[float]:
+def _predict_median(arm: ComparableRuns, nodes: int, times: Floats) -> list[float]:
     """Returns the median share of infected nodes in the reference simulation, at times that are
     evenly spaced on the x axis."""
     aware = arm.protocol == "topology_aware"

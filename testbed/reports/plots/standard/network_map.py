@@ -87,7 +87,7 @@ def _list_panels(tables: Sequence[RunTables]) -> Iterator[list[_Panel]]:
     second ones."""
     frames = []
     for place, one in enumerate(tables):
-        links, runs = loads.tabulate_links(one).groupby("cell")["link"].nunique(), one.healthy()
+        links, runs = loads.tabulate_links(one).groupby("cell")["link"].nunique(), one.valid_runs()
         if (saturated := runs["kind"] == "saturated").any():  # live gossip also saves its rumors
             runs = runs[saturated | ~runs["protocol"].isin(runs["protocol"][saturated])]
         if "script" in one.manifest:  # the stored parts of one rumor's load have the same seed

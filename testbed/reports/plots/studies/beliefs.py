@@ -19,7 +19,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.style import captions, text_fitting, theme
 from testbed.reports.plots.style.renaming import rename
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 TITLE = "hosts declared dead, and hosts that are really unreachable"
 NEEDS = "it needs runs with a failure detector, such as the experiment membership"
@@ -43,7 +43,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         arm
         for name in names
         for arm in proportions.select_arms(tables, name)
-        if len(_select_eventful_runs(arm.healthy))
+        if len(_select_eventful_runs(arm.valid_runs))
     ]
     if not arms:
         return None
@@ -75,10 +75,12 @@ def _select_eventful_runs(runs: pd.DataFrame) -> pd.DataFrame:
     return runs[runs["noticed"].notna() | (runs["false_convictions"] > 0)]
 
 
-def _draw_panel(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[str]:
+def _draw_panel(
+    axes: Axes, tables: Sequence[RunTables], arm: ComparableRuns, name: str
+) -> set[str]:
     """Draws a run of the smallest size: a row for each host, with the truth above the belief.
     Returns the colours that it has used."""
-    row = _select_eventful_runs(arm.healthy).sort_values(["nodes", "run"]).iloc[0]
+    row = _select_eventful_runs(arm.valid_runs).sort_values(["nodes", "run"]).iloc[0]
     run_tables, run, nodes = tables[row["directory"]], int(row["run"]), int(row["nodes"])
     truth, belief = (
         membership.list_unreachable_intervals(run_tables, run),

@@ -117,7 +117,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
 def _collect_runs(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns the runs of all directories, with the name of each one's variant."""
     frames = variant_names.add_variant_column(
-        tables, [*map(_read_runs, tables)], among="policy", beside=LOAD
+        tables, [*map(_read_runs, tables)], group_column="policy", omitted_settings=LOAD
     )
     return pd.concat(frames, ignore_index=True)
 

@@ -11,7 +11,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.style import captions, mean_intervals, named_lines, theme
 from testbed.reports.plots.style.named_lines import NamedLine
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 TITLE = "length of the logs when a replica dies"
 NEEDS = "it needs runs of refdbms in which a replica is killed, such as the experiment dead_replica"
@@ -34,7 +34,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.set_ylabel("updates in a log")
     theme.set_title(figure, "refdbms", TITLE)
     run = arms[0].cells[0].run
-    counts = mean_intervals.describe_run_counts(len(arm.healthy) for arm in arms)
+    counts = mean_intervals.describe_run_counts(len(arm.valid_runs) for arm in arms)
     theme.set_footnote(
         figure,
         f"{counts}, over all replicas. Dotted: time of the failure. Writers: {run.sources}, each "
@@ -45,7 +45,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _make_log_length_line(tables: Sequence[RunTables], arm: Arm) -> NamedLine:
+def _make_log_length_line(tables: Sequence[RunTables], arm: ComparableRuns) -> NamedLine:
     mean = selection.average_note_by_round(tables, arm, LOG)
     for_s = arm.faults[0].for_s
     name = f"dead for {for_s:g} s" if for_s else "killed"

@@ -17,7 +17,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.style import captions, mean_intervals, named_lines, theme
 from testbed.reports.plots.style.named_lines import NamedLine
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 TITLE = "replicas that still store an item deleted during an outage"
 NEEDS = (
@@ -33,7 +33,7 @@ OUTAGE = "#dddddd"
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    columns: dict[float, list[Arm]] = {}
+    columns: dict[float, list[ComparableRuns]] = {}
     parted = [
         arm
         for arm in proportions.select_arms(tables, PROTOCOL)
@@ -53,7 +53,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     theme.set_title(figure, "clearinghouse", TITLE)
     theme.set_footnote(
         figure,
-        f"{mean_intervals.describe_run_counts(len(arm.healthy) for arm in every)}. "
+        f"{mean_intervals.describe_run_counts(len(arm.valid_runs) for arm in every)}. "
         "Dotted: the last update. Grey: the outage. "
         f"{captions.describe_conditions(every, in_seconds=True)}"
         f"{theme.describe_omitted_groups(left_out)}",
@@ -67,7 +67,7 @@ def _has_deletion_and_outage(cell: Conditions) -> bool:
     return "delete" in cell.run.payloads and len(timed) == len(cell.faults) == 1
 
 
-def _draw_panel(tables: Sequence[RunTables], panel: Axes, arms: Sequence[Arm]) -> None:
+def _draw_panel(tables: Sequence[RunTables], panel: Axes, arms: Sequence[ComparableRuns]) -> None:
     lines, words = [], {}
     run, fault = arms[0].cells[0].run, arms[0].faults[0]
     deleted_s, cut_s = run.sending_s(), fault.at_s or 0
@@ -88,11 +88,11 @@ def _draw_panel(tables: Sequence[RunTables], panel: Axes, arms: Sequence[Arm]) -
 
 
 def _compute_share_with_item(
-    tables: Sequence[RunTables], arm: Arm, times_s: replica_agreement.Times
+    tables: Sequence[RunTables], arm: ComparableRuns, times_s: replica_agreement.Times
 ) -> replica_agreement.Times:
     """Returns the mean share of the replicas that have the item, at each time."""
     curves = [
         replica_agreement.compute_wrong_share_curve(tables[place], run, times_s * 1e9, 0.0)
-        for place, run in zip(arm.healthy["directory"], arm.healthy["run"], strict=True)
+        for place, run in zip(arm.valid_runs["directory"], arm.valid_runs["run"], strict=True)
     ]
     return np.asarray(np.mean(curves, axis=0))

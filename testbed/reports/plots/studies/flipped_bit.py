@@ -18,7 +18,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.style import captions, mean_intervals, named_lines, theme
 from testbed.reports.plots.style.named_lines import NamedLine
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 TITLE = "wrong states and traffic after one bit has flipped"
 NEEDS = "it needs runs of state_gossip in which a bit flips, such as the experiment flipped_bit"
@@ -28,11 +28,11 @@ STYLES = {(kind, ""): theme.nth_style(place) for place, kind in enumerate(WORDS)
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    columns: dict[int, list[Arm]] = {}
+    columns: dict[int, list[ComparableRuns]] = {}
     flipped = [
         arm
         for arm in proportions.select_arms_with_fault(tables, PROTOCOL, "flip")
-        if len(arm.faults) == 1 and arm.healthy["misled"].notna().all()
+        if len(arm.faults) == 1 and arm.valid_runs["misled"].notna().all()
     ]
     every, _ = selection.select_comparable(flipped, ["checksum", "flip bit"])
     for arm in every:
@@ -65,7 +65,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     wrong[0].set_ylabel("servers with\na wrong state")
     sent[0].set_ylabel("data packets per\nserver per round")
     theme.set_title(figure, "state_gossip", TITLE)
-    counts = mean_intervals.describe_run_counts(len(arm.healthy) for arm in every)
+    counts = mean_intervals.describe_run_counts(len(arm.valid_runs) for arm in every)
     limit = theme.join_distinct(arm.options["news_limit"] for arm in every)
     theme.set_footnote(
         figure,
@@ -77,15 +77,15 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _get_checksum_index(arm: Arm) -> int:
+def _get_checksum_index(arm: ComparableRuns) -> int:
     return [*WORDS].index(arm.options["checksum"])
 
 
-def _make_lines(tables: Sequence[RunTables], arm: Arm) -> tuple[NamedLine, NamedLine]:
+def _make_lines(tables: Sequence[RunTables], arm: ComparableRuns) -> tuple[NamedLine, NamedLine]:
     """Returns two lines over the rounds around the flip: the mean share of servers with a wrong
     state, and the mean data datagrams per server."""
     wrong, sent, rounds = [], [], np.arange(0)
-    for _, run in arm.healthy.iterrows():
+    for _, run in arm.valid_runs.iterrows():
         of = tables[run["directory"]]
         round_ns, flip_ns = run["round_s"] * 1e9, bit_flips.find_flip_times_ns(of)[run["run"]]
         rounds = np.arange(-5, (run["stop_ns"] - run["start_ns"] - flip_ns) // round_ns)

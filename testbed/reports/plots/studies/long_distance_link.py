@@ -14,7 +14,7 @@ from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.theory.near_partners import far_share
 from testbed.claims.studies.clearinghouse import CLAIM, LINK, PROTOCOL, select_anti_entropy_arms
 from testbed.evaluation.rows import cell_row
-from testbed.evaluation.rows.figures import LOAD
+from testbed.evaluation.rows.figures import CORE_LOAD_METRIC
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
 from testbed.reports.plots.style import mean_intervals
@@ -40,8 +40,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     cells = [_add_load(c, loads[c.conditions]) for c in selection.select_cells(tables, loads.get)]
     if not selection.is_varied(cells, "distance_power"):
         return None
-    view = general.View(x="distance_power", y=selection.select_measured(cells, (LOAD, "t_last")))
-    predicted = any(math.isfinite(_predict_crossing_calls(cell, LOAD)) for cell in cells)
+    view = general.View(
+        x="distance_power", y=selection.select_measured(cells, (CORE_LOAD_METRIC, "t_last"))
+    )
+    predicted = any(
+        math.isfinite(_predict_crossing_calls(cell, CORE_LOAD_METRIC)) for cell in cells
+    )
     note = f"{_NOTE} The prediction counts requests, not replies." if predicted else _NOTE
     return general.draw(
         cells, view, title=TITLE, claim=CLAIM.id, note=note, predict=_predict_crossing_calls
@@ -53,13 +57,16 @@ def _add_load(cell: general.PlotCell, load: Estimate) -> general.PlotCell:
     anti-entropy never stop."""
     low, high = load.interval(mean_intervals.LEVEL)
     return replace(
-        cell, row=cell_row.merge(cell.row, {LOAD: {"mean": load.value, "low": low, "high": high}})
+        cell,
+        row=cell_row.merge(
+            cell.row, {CORE_LOAD_METRIC: {"mean": load.value, "low": low, "high": high}}
+        ),
     )
 
 
 def _predict_crossing_calls(cell: general.PlotCell, metric: str) -> float:
     assumed, graph = (*CLAIM.requires, *CLAIM.parts[LINK].requires), cell.conditions.graph
-    if metric != LOAD or not assume.hold(assumed, [cell.conditions]):
+    if metric != CORE_LOAD_METRIC or not assume.hold(assumed, [cell.conditions]):
         return math.nan
     power = cell.settings["distance_power"]
     return sum(far_share([*map(len, graph.groups(host.node))], power) for host in graph.hosts)

@@ -13,7 +13,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.style import captions, mean_intervals, named_lines, theme
 from testbed.reports.plots.style.named_lines import NamedLine
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 TITLE = "calendars and tentative bookings during and after a partition"
 NEEDS = "it needs runs of bayou with a partition, such as the experiment meeting_room"
@@ -47,7 +47,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     theme.set_title(figure, "bayou", TITLE)
     theme.set_footnote(
         figure,
-        f"{mean_intervals.describe_run_counts([len(arm.healthy)])}. "
+        f"{mean_intervals.describe_run_counts([len(arm.valid_runs)])}. "
         f"{'Grey: the partition. ' if outages else ''}The primary may still move a tentative "
         f"booking. Each writer makes {'a booking' if count == 1 else f'{count} bookings'}, "
         "starting at 0 s. "
@@ -57,9 +57,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _make_calendar_count_line(tables: Sequence[RunTables], arm: Arm) -> NamedLine:
+def _make_calendar_count_line(tables: Sequence[RunTables], arm: ComparableRuns) -> NamedLine:
     """Returns the line of the mean number of different calendars among the replicas, over time."""
-    rows = arm.healthy
+    rows = arm.valid_runs
     times_s = np.linspace(0, float((rows["stop_ns"] - rows["start_ns"]).min()) / 1e9, 200)
     each = [
         replica_agreement.count_states_at(tables[place], run, times_s * 1e9)

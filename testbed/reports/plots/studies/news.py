@@ -42,7 +42,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     theme.set_title(figure, "usenet", TITLE)
     theme.set_footnote(
         figure,
-        f"All articles of {theme.join_distinct(len(arm.healthy) for arm in arms)} runs each. "
+        f"All articles of {theme.join_distinct(len(arm.valid_runs) for arm in arms)} runs each. "
         f"{captions.describe_conditions(arms)}"
         f"{theme.describe_omitted_groups(len(every) - len(arms))}",
     )

@@ -20,7 +20,7 @@ from testbed.reports.plots.standard.infection_curve import (
     compute_infection_times,
 )
 from testbed.reports.plots.style import captions, theme
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 
 TITLE = "How far does a multicast spread despite faults?"
 NEEDS = "it needs runs under partitions or churn, such as the experiments partition_heals and churn"
@@ -60,7 +60,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         (drawn,) = axes.plot(times, np.median(share, axis=0), style.line, color=style.colour)
         low, high = np.quantile(share, BAND, axis=0)
         axes.fill_between(times, low, high, color=style.colour, alpha=0.18, linewidth=0)
-        runs = arm.healthy[arm.healthy["nodes"] == nodes]
+        runs = arm.valid_runs[arm.valid_runs["nodes"] == nodes]
         whole = int((runs["residue"] == 0).sum())
         reached = f"{whole} of {len(runs)} runs reach all {who}"
         if len(runs) == 1:
@@ -90,11 +90,11 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _has_partition_or_churn(arm: Arm) -> bool:
-    return not arm.healthy.empty and (arm.has_fault("partition") or arm.has_fault("churn"))
+def _has_partition_or_churn(arm: ComparableRuns) -> bool:
+    return not arm.valid_runs.empty and (arm.has_fault("partition") or arm.has_fault("churn"))
 
 
-def _name_line(arm: Arm, label: str) -> str:
+def _name_line(arm: ComparableRuns, label: str) -> str:
     """Returns the name of a line. If lines differ only in their retention, it is the retention."""
     retention = str(arm.conditions["retention"])
     return (
@@ -104,13 +104,15 @@ def _name_line(arm: Arm, label: str) -> str:
     )
 
 
-def _measure_longest_run(arm: Arm) -> float:
+def _measure_longest_run(arm: ComparableRuns) -> float:
     """Returns the length of an arm's longest run, in rounds."""
     lengths = (arm.rows["stop_ns"] - arm.rows["start_ns"]) / (arm.rows["round_s"] * 1e9)
     return float(lengths.max())
 
 
-def _list_fault_steps(tables: Sequence[RunTables], arm: Arm, nodes: int) -> list[Mapping[str, Any]]:
+def _list_fault_steps(
+    tables: Sequence[RunTables], arm: ComparableRuns, nodes: int
+) -> list[Mapping[str, Any]]:
     """Returns the steps of the fault timeline in the first batch of an arm and size, each with its
     time in rounds as `at`.
 

@@ -92,7 +92,7 @@ def _collect_histograms(tables: Sequence[RunTables]) -> list[dict[str, Any]]:
         one.runs[one.runs["cell"].isin([cell.cell["index"] for cell in cells])]
         for one, cells in zip(tables, every, strict=True)
     ]
-    named = variant_names.add_variant_column(tables, shown, beside=("buffer_rounds",))
+    named = variant_names.add_variant_column(tables, shown, omitted_settings=("buffer_rounds",))
     return [
         {
             **{name: cell.cell[name] for name in ("topology", "nodes")},

@@ -188,7 +188,10 @@ FURTHER = {"_series": series}
 
 
 def _make_key_columns(cell: Cell) -> dict[str, str]:
-    return {**dict(zip(variant_names.VARIANT, cell.arm, strict=True)), "evidence": cell.evidence}
+    return {
+        **dict(zip(variant_names.VARIANT_COLUMNS, cell.arm, strict=True)),
+        "evidence": cell.evidence,
+    }
 
 
 def _summarize_rates(cells: Sequence[Cell], asleep: bool) -> dict[str, Any]:
@@ -222,7 +225,7 @@ def _collect_cells(tables: Sequence[RunTables]) -> list[Cell]:
     Runs in which a source is one of them, or nobody else is a member, are left out.
     """
     frames = [_select_slowed_streams(one) for one in tables]
-    named = variant_names.add_variant_column(tables, frames, beside=("slow share",))
+    named = variant_names.add_variant_column(tables, frames, omitted_settings=("slow share",))
     cells = []
     for one, runs in zip(tables, named, strict=True):
         slow = _find_paused_nodes(one)

@@ -15,7 +15,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.style import captions, theme
 from testbed.reports.plots.style.renaming import rename
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 
 TITLE = "hosts reached by wireless gossip against broadcast probability"
 NEEDS = (
@@ -28,9 +28,9 @@ BINS = np.linspace(0.0, 1.0, 11)
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    columns: dict[tuple[str, int], dict[float, Arm]] = {}
+    columns: dict[tuple[str, int], dict[float, ComparableRuns]] = {}
     arms = [arm for arm in proportions.select_arms(tables, GOSSIP) if "copies" in arm.options]
-    arms = [arm for arm in arms if arm.healthy["reach"].notna().all()]
+    arms = [arm for arm in arms if arm.valid_runs["reach"].notna().all()]
     for topology in dict.fromkeys(arm.cells[0].topology for arm in arms):
         alike = [arm for arm in arms if arm.cells[0].topology == topology]
         for arm in selection.select_comparable(alike, ["p", "copies"])[0]:
@@ -51,7 +51,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     every = [arm for by_p in columns.values() for arm in by_p.values()]
     theme.set_footnote(
         figure,
-        f"Bars: fraction of {theme.join_distinct(len(arm.healthy) for arm in every)} runs "
+        f"Bars: fraction of {theme.join_distinct(len(arm.valid_runs) for arm in every)} runs "
         "(full width is 100%). "
         f"{captions.describe_conditions(every)}"
         f"{theme.describe_omitted_groups(len(selection.split_by_size(arms)) - len(every))}",
@@ -60,12 +60,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _draw_panel(panel: Axes, by_p: dict[float, Arm]) -> None:
+def _draw_panel(panel: Axes, by_p: dict[float, ComparableRuns]) -> None:
     """Draws a histogram of the reach for each p, and a line of the mean broadcasts per node."""
     chosen = sorted(by_p)
     style, other = theme.nth_style(0), theme.nth_style(1)
     for place, p in enumerate(chosen):
-        counts, _ = np.histogram(by_p[p].healthy["reach"], BINS)
+        counts, _ = np.histogram(by_p[p].valid_runs["reach"], BINS)
         panel.barh(
             (BINS[:-1] + BINS[1:]) / 2,
             0.9 * counts / counts.sum(),
@@ -74,7 +74,7 @@ def _draw_panel(panel: Axes, by_p: dict[float, Arm]) -> None:
             color=style.colour,
             label="runs" if place == 0 else None,
         )
-    sent = [by_p[p].healthy["traffic"].mean() for p in chosen]
+    sent = [by_p[p].valid_runs["traffic"].mean() for p in chosen]
     panel.plot(
         range(len(chosen)),
         sent,

@@ -28,7 +28,7 @@ CLAIMS: tuple[str, ...] = ()
 FATES = {"all survivors": BLUE, "some of them": ORANGE, "nobody": "#bdbdbd"}
 
 
-GROUP_BY = [*variant_names.VARIANT, "nodes", "evidence"]
+GROUP_BY = [*variant_names.VARIANT_COLUMNS, "nodes", "evidence"]
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -124,4 +124,4 @@ def _select_runs(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
     for one in tables:
         runs = selection.add_conditions(streams.select_streams(one), one)
         frames.append(runs[cut_off_nodes.kills_source(one, runs) & ~runs["voided"].astype(bool)])
-    return variant_names.add_variant_column(tables, frames, beside=("nodes",))
+    return variant_names.add_variant_column(tables, frames, omitted_settings=("nodes",))

@@ -22,7 +22,7 @@ from testbed.reports.plots import plotted_values, selection
 from testbed.reports.plots.style import captions, theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import INK
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 
 TITLE = "emulated and simulated runs compared"
 NEEDS = "it needs emulated and simulated runs of the experiment twins"
@@ -38,7 +38,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     tables = [each for each in tables if not is_twins_skip(each)]  # equal runs are no two samples
     every = selection.list_protocols(tables)
     arms = {
-        p: [arm for arm in select_dissemination_arms(tables, p) if len(arm.healthy)] for p in every
+        p: [arm for arm in select_dissemination_arms(tables, p) if len(arm.valid_runs)]
+        for p in every
     }
     found = {p: several for p in every if (several := pair_with_twins(arms[p]))}
     if not found:
@@ -70,7 +71,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _make_footnote(pairs: Mapping[str, Sequence[tuple[Arm, Arm]]], pair_count: int) -> str:
+def _make_footnote(
+    pairs: Mapping[str, Sequence[tuple[ComparableRuns, ComparableRuns]]], pair_count: int
+) -> str:
     """Returns the footnote on the drawn `pairs`. `pair_count` includes the undrawn pairs."""
     every_pair = [pair for each in pairs.values() for pair in each]
     losses = sorted({_get_loss_ratio(arm) for arm, _ in every_pair})
@@ -84,12 +87,16 @@ def _make_footnote(pairs: Mapping[str, Sequence[tuple[Arm, Arm]]], pair_count: i
     )
 
 
-def _format_run_counts(arms: Sequence[Arm]) -> str:
+def _format_run_counts(arms: Sequence[ComparableRuns]) -> str:
     """Formats the range of the numbers of healthy runs per size."""
-    return theme.format_range(int(n) for arm in arms for n in arm.healthy.groupby("nodes").size())
+    return theme.format_range(
+        int(n) for arm in arms for n in arm.valid_runs.groupby("nodes").size()
+    )
 
 
-def _select_loss_extremes(pairs: Sequence[tuple[Arm, Arm]]) -> list[tuple[Arm, Arm]]:
+def _select_loss_extremes(
+    pairs: Sequence[tuple[ComparableRuns, ComparableRuns]],
+) -> list[tuple[ComparableRuns, ComparableRuns]]:
     """Returns the pairs with the lowest and the highest loss, among the pairs that differ from the
     first pair only in the loss."""
     first, _ = pairs[0]
@@ -104,12 +111,17 @@ def _select_loss_extremes(pairs: Sequence[tuple[Arm, Arm]]) -> list[tuple[Arm, A
     return [alike[0], alike[-1]] if len(alike) > 1 else alike
 
 
-def _get_loss_ratio(arm: Arm) -> float:
+def _get_loss_ratio(arm: ComparableRuns) -> float:
     return float(arm.conditions["loss_ratio"])
 
 
 def _draw_pair(
-    axes: Axes, metric: str, arm: Arm, twin: Arm, sizes: Sequence[int], line: str
+    axes: Axes,
+    metric: str,
+    arm: ComparableRuns,
+    twin: ComparableRuns,
+    sizes: Sequence[int],
+    line: str,
 ) -> dict[str, Any]:
     """Draws the curves of one loss. Returns the entries of the legend."""
     entries: dict[str, Any] = {}

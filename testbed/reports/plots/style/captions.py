@@ -10,13 +10,13 @@ from matplotlib.figure import Figure
 from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.loss_text import describe_loss
 from testbed.evaluation.rows import long_values, row_settings
-from testbed.evaluation.rows.equal_terms import describe_round_lengths
+from testbed.evaluation.rows.measurement_checks import describe_round_lengths
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import UNRECORDED
 from testbed.reports.plots.style import text_fitting, theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.summary.conditions.fault_line import list_fault_sentences
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from topologies.links import impairment_effects
 
 OMITTED_DELAY = "Times are lower bounds, because virtual time ignores the links' rates."
@@ -39,7 +39,7 @@ _PANELS_SHARE = 0.8
 
 
 def describe_conditions(
-    drawn: Iterable[Arm | Conditions],
+    drawn: Iterable[ComparableRuns | Conditions],
     but: Collection[str] = (),
     *,
     in_seconds: bool = False,
@@ -50,7 +50,11 @@ def describe_conditions(
     in `but`, and with their network and faults. A plot `in_seconds` also gets the length of a
     round, and one `in_bytes` the size of a payload. `with_paired` adds the settings that change
     with the size."""
-    cells = [cell for each in drawn for cell in (each.cells if isinstance(each, Arm) else [each])]
+    cells = [
+        cell
+        for each in drawn
+        for cell in (each.cells if isinstance(each, ComparableRuns) else [each])
+    ]
     evidence = theme.join_distinct((cell.evidence for cell in cells), "and")
     words = [
         evidence,
@@ -160,7 +164,7 @@ def _describe_faults(cells: Sequence[Conditions]) -> str:
     return "; ".join(sentences)
 
 
-def name_claims(arms: Iterable[Arm], by_protocol: Mapping[str, str]) -> str:
+def name_claims(arms: Iterable[ComparableRuns], by_protocol: Mapping[str, str]) -> str:
     """Returns the ids of the claims about the protocols of these arms, for a title."""
     protocols = {arm.protocol for arm in arms}
     return ", ".join(claim for protocol, claim in by_protocol.items() if protocol in protocols)

@@ -237,7 +237,7 @@ def test_eight_subnets_raise_the_bounds_of_the_time_but_pass_no_power_law(
     ]
     rows = pd.DataFrame(runs).assign(voided=False, unhealthy="", round_s=1.0)
     stated = {"evidence": "emulated", "fan_out": 2, "replacement": True, "loss_ratio": 0.0}
-    arm = selection.Arm("topology_aware", stated, rows, cells=cells)
+    arm = selection.ComparableRuns("topology_aware", stated, rows, cells=cells)
     (row,) = claims.decide_claims([claims.load("C12").assess_time(arm)])
     assert row.measured > 0.4 and row.verdict == verdict
 

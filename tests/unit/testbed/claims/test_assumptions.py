@@ -84,7 +84,7 @@ def shipped(name: str) -> list[Conditions]:
 def applies(claim: Claim, cell: Conditions) -> bool:
     """Whether a part of the claim would judge a run of this cell that missed a node."""
     rows = pd.DataFrame({"nodes": [cell.nodes], "voided": False, "delivery_ratio": 0.5})
-    arm = selection.Arm(cell.protocol, {"evidence": "emulated"}, rows, cells=(cell,))
+    arm = selection.ComparableRuns(cell.protocol, {"evidence": "emulated"}, rows, cells=(cell,))
     parts = [name for name, part in claim.parts.items() if not part.check]
     return any(claim.outside(part, arm) is None for part in parts if part not in MODELLED[claim.id])
 
@@ -210,7 +210,7 @@ def test_a_horizon_that_has_grown_excuses_no_missed_host() -> None:
     for rounds, excused in ((40, True), (640, False)):
         run = {"nodes": cell.nodes, "voided": False, "rounds_to_all": math.inf, "round_s": 0.5}
         rows = pd.DataFrame([run | {"run_rounds": rounds}])
-        arm = selection.Arm("push", {"evidence": "simulated"}, rows, cells=(cell,))
+        arm = selection.ComparableRuns("push", {"evidence": "simulated"}, rows, cells=(cell,))
         assert bool(claims.load("C1").CLAIM.outside("form", arm)) == excused
 
 

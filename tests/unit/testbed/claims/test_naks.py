@@ -250,5 +250,5 @@ def test_the_experiment_simulated_loses_and_backs_off_as_the_claim_says(tmp_path
     tables = run_directory.load(path)
     assert tables.manifest["timelines"]
     arms = srm_arms.select_shared_loss_arms([tables])
-    assert [len(arm.healthy) for arm in arms] == [16, 16]
+    assert [len(arm.valid_runs) for arm in arms] == [16, 16]
     assert judged("C16", tables)["backoff: runs"].verdict == VERIFIED

@@ -269,7 +269,7 @@ def test_cells_that_differ_in_the_topology_have_names_of_their_own(tmp_path, cap
     asked += ["--set", "nodes=9", "--set", "topology=hierarchy", "--set", "topology.fan_out=2,3"]
     assert main(["simulate", *asked, "--set", "protocol.fan_out=1,2", "--no-plots", "--json"]) == 0
     found = json.loads(capfd.readouterr().out)
-    assert cell_summary.names(found["summary"]) == [
+    assert cell_summary.make_row_labels(found["summary"]) == [
         f"push (fan_out = {b}, topology.fan_out = {below})" for b in (1, 2) for below in (2, 3)
     ]
     runs = pd.read_parquet(f"{found['run_dir']}/runs.parquet").drop_duplicates("cell")

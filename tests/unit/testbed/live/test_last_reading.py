@@ -23,7 +23,7 @@ def test_a_reading_that_began_before_the_last_arrival_ends_no_run(monkeypatch, t
     monkeypatch.setattr(monitoring, "FaultInjector", MagicMock())
     monkeypatch.setattr(monitoring, "Recorder", MagicMock())
     session = MagicMock(trace=tmp_path, read_counters=read_slowly, read_by_run=lambda: None)
-    session.graph.nodes, session.now_ns, session.skipping = 2, lambda: clock.now_ns, None
+    session.graph.nodes, session.now_ns, session.virtual_time_fleet = 2, lambda: clock.now_ns, None
     order = SimpleNamespace(round_s=1.0, protocol="push", run=1)
     monitor = monitoring.Monitor(session, MagicMock(), order, MagicMock())
     run = monitoring.Run(order, None, 105, {0: 105, 1: 120}, monitor.alive, [*monitor.samples])

@@ -58,7 +58,7 @@ def test_a_run_directory_opens_with_all_its_rows(name: str) -> None:
     assert tables.evidence == evidence
     assert len(tables.runs) == runs
     assert len(tables.deliveries) == deliveries
-    assert len(tables.healthy()) == len(tables.runs) > 0
+    assert len(tables.valid_runs()) == len(tables.runs) > 0
     assert cell_summary.summarize_cells(tables)
 
 

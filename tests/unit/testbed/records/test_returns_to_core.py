@@ -15,7 +15,7 @@ from testbed.analysis.queries import cell_conditions, streams
 from testbed.analysis.theory.network_load import network_load
 from testbed.emulator.counters import copies
 from testbed.records.fidelity.packet_counts import Count, select_leaving_core
-from testbed.records.loads import sum_amounts
+from testbed.records.loads import sum_traffic_counts
 from testbed.reports.plots.view import View
 from testbed.simulator.events import unicast_paths
 from testbed.summary.conditions import network_line
@@ -72,7 +72,7 @@ def test_counters_simulator_prediction_and_line_agree_with_a_count_by_hand(seed)
         paths[graph.sender_group[a] * paths.network.columns + paths.column[b]].carry(a, b, 1, 8)
     assert sum(each.packets[1] for each in paths.crossings.values()) == expected
     simulated = paths.traffic.amounts(graph, {1}, with_own=True)
-    assert (simulated == sum_amounts(graph, counts, {1}, with_own=True)).all()
+    assert (simulated == sum_traffic_counts(graph, counts, {1}, with_own=True)).all()
 
     assert network_load(graph, "uniform", graph.nodes - 1).core == pytest.approx(expected)
     twice = {", ".join(graph.path(*pair)) for pair, count in by_pair.items() if count > 1}
@@ -137,5 +137,5 @@ def test_only_the_unicast_part_of_a_count_returns_to_the_core():
     rows = [("eth0", "eth1", 1, 2, 80), (copies.name_input(1), "eth1", 1, 3, 300)]
     counts = copies.make_counts("a", sides, rows)
     assert select_leaving_core(graph, counts) == [Count("a", "hub1", "hub2", 1, -2, -80)]
-    amounts = sum_amounts(graph, counts, {1}, with_own=True)
+    amounts = sum_traffic_counts(graph, counts, {1}, with_own=True)
     assert amounts[graph.numbers["a"]].tolist() == [5, 380, 0, 0, 2, 80]

@@ -24,7 +24,7 @@ def test_the_command_after_an_interrupt_can_be_pasted(monkeypatch: pytest.Monkey
 
     monkeypatch.setattr(finish, "_judge_and_draw", interrupt)
     with pytest.raises(KeyboardInterrupt) as caught:
-        finish.conclude(Path("Ann's results/1"))
+        finish.evaluate_and_plot(Path("Ann's results/1"))
     command = caught.value.__notes__[0].partition(": ")[2]
     assert shlex.split(command) == ["testbed", "plot", "Ann's results/1"]
 

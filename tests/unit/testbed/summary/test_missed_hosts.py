@@ -81,7 +81,7 @@ def test_the_headline_names_the_missed_subnet_and_the_page_plays_such_a_run(tmp_
     )
     result = testbed.simulate(path, seed=1, results=tmp_path, plots=False, progress=False)
     assert "failed runs began in s2 and missed all of s1." in result.headline
-    played = epidemics.of(result.tables, with_failed=True)
+    played = epidemics.make_epidemics(result.tables, with_failed=True)
     assert [each.times[:8] for each in played].count([None] * 8) == 1
 
 

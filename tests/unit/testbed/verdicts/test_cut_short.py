@@ -17,7 +17,7 @@ import testbed
 from testbed import claims
 from testbed.records.tables import RunTables
 from testbed.verdicts import rules
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import INCONCLUSIVE, NOT_RUN, VERIFIED, Verdict
 from tests import synthetic
 from tests.plain_epidemic import Epidemic
@@ -58,7 +58,7 @@ def test_an_incomplete_count_does_not_keep_the_bound(tmp_path: Path, retention, 
 
 
 @cache
-def push_arm() -> Arm:
+def push_arm() -> ComparableRuns:
     """Has 60 runs per size, which take 1, 1.1 or 1.2 times log2 N rounds."""
     tables = synthetic.latency(SIZES, 1, protocols={"push": synthetic.linear_flood})
     (arm,) = select_dissemination_arms([tables], "push")
@@ -67,7 +67,7 @@ def push_arm() -> Arm:
     return replace(arm, rows=rows.assign(run=rows.index + 1, rounds_to_all=rounds))
 
 
-def lose_one_run(arm: Arm, nodes: int, *, censored: int) -> Arm:
+def lose_one_run(arm: ComparableRuns, nodes: int, *, censored: int) -> ComparableRuns:
     rows = arm.rows.copy()
     first = rows.index[rows["nodes"] == nodes][0]
     rows.loc[first, ["rounds_to_all", "censored"]] = math.inf, censored

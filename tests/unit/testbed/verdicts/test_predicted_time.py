@@ -18,8 +18,10 @@ from topologies import catalog
 def judge(tmp_path: Path, monkeypatch):
     """Returns the verdicts of C12 on a star, with every rumor from the first host. The first are
     for an experiment, whose sources count as random, and the second for a script."""
-    order = replicates.Order
-    monkeypatch.setattr(replicates, "Order", lambda **fields: order(**fields | {"sources": [0]}))
+    order = replicates.StartCommand
+    monkeypatch.setattr(
+        replicates, "StartCommand", lambda **fields: order(**fields | {"sources": [0]})
+    )
 
     def judge(part: str, **settings):
         star = {"topology": "star", "subnets": 3, "results": tmp_path, "plots": False}

@@ -13,7 +13,7 @@ import pytest
 
 import testbed
 from testbed import claims
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from tests.run_counts import assert_run_counts
 
 
@@ -29,7 +29,9 @@ from tests.run_counts import assert_run_counts
     ids=["runs", "multicasts", "directories", "rounds", "batches of a program"],
 )
 def test_each_run_counts_once(columns: dict, runs: int, voided: int) -> None:
-    arm = Arm("push", {}, pd.DataFrame({**columns, "voided": [True, True, False, False]}))
+    arm = ComparableRuns(
+        "push", {}, pd.DataFrame({**columns, "voided": [True, True, False, False]})
+    )
     assert (arm.runs, arm.voided) == (runs, voided)
 
 

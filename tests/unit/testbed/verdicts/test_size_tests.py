@@ -15,7 +15,7 @@ from testbed.claims.lecture import infection_curve
 from testbed.claims.rules import model_samples
 from testbed.experiment.cells import build_graph
 from testbed.verdicts import rules
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.size_tests import RUNS_TO_SHOW_REACH, Reach
 from testbed.verdicts.verdict import Verdict, decide
 
@@ -68,13 +68,13 @@ def test_a_small_subnet_waits_long_for_a_datagram(hosts: tuple[int, ...], wait: 
     )
 
 
-def arm_with_times(times: dict[int, list[float]]) -> Arm:
+def arm_with_times(times: dict[int, list[float]]) -> ComparableRuns:
     frames = [
         pd.DataFrame({"nodes": n, "rounds_to_all": t, "voided": False, "unhealthy": ""})
         for n, t in times.items()
     ]
     stated = {**model_samples.make_conditions(), "evidence": "simulated"}
-    return Arm(stated.pop("protocol"), stated, pd.concat(frames, ignore_index=True))
+    return ComparableRuns(stated.pop("protocol"), stated, pd.concat(frames, ignore_index=True))
 
 
 @pytest.mark.parametrize(("missed", "verdict"), [(20, "refuted"), (1, "inconclusive")])

@@ -16,7 +16,7 @@ def test_all_arrival_times_are_shown_in_ms():
     percentiles = [name for name in metrics.names() if re.fullmatch(r"seconds_to_p\d+", name)]
     assert len(percentiles) >= 3
     for name in (*percentiles, "seconds_to_half", "seconds_to_all", "seconds_to_arrival"):
-        figure = figures.figure(name)
+        figure = figures.make_figure(name)
         assert (labels.describe_metric(name)[1], figure.factor) == ("ms", 1000)
         assert "ms" in figure.head.split()
 

@@ -81,7 +81,7 @@ def test_table_and_compare_have_the_scatter_of_draws(four_draws: RunTables) -> N
         student = scipy.stats.ttest_1samp(means, 0).confidence_interval()
         assert (row[name]["low"], row[name]["high"]) == pytest.approx(student)
         assert (row[name]["n"], row[name]["draws"]) == (24, 4)
-        estimate = figures.figure(name).mean(row).estimate
+        estimate = figures.make_figure(name).mean(row).estimate
         assert (estimate.se, estimate.df) == pytest.approx((scipy.stats.sem(means), 3))
         group = Group("all", four_draws)
         compared = differences._collect_samples(group, [name])[0, name].estimate

@@ -8,7 +8,7 @@ import pytest
 
 from testbed.claims.lecture import centralized
 from testbed.verdicts import verdict
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED
 
 RATE_MBIT, BYTES, ROUND_S = 1.0, 136.0, 0.5
@@ -23,7 +23,7 @@ def arm(
     link: float = RATE_MBIT,
     pace: float = 0.0,
     delivered: float = 1.0,
-) -> Arm:
+) -> ComparableRuns:
     """Twelve runs of each size; `sends` and `acks` are over N-1."""
     rng = np.random.default_rng(1)
     frames = []
@@ -38,10 +38,10 @@ def arm(
         voided=False, unhealthy="", data_bytes=BYTES, round_s=ROUND_S, link_mbit=link
     )
     conditions = {"evidence": "emulated", "topology": "two_subnets", "loss_ratio": 0.0}
-    return Arm("centralized", conditions, rows, {"mode": "ack", "rate_mbit": pace})
+    return ComparableRuns("centralized", conditions, rows, {"mode": "ack", "rate_mbit": pace})
 
 
-def verdicts(given: Arm) -> dict[str, str]:
+def verdicts(given: ComparableRuns) -> dict[str, str]:
     return {row.part: row.verdict for row in verdict.decide(centralized.assess(given), {})}
 
 
@@ -58,7 +58,7 @@ def test_a_sender_of_n_minus_1_behind_a_slow_link_supports_c13() -> None:
         ("arrives", arm(delivered=0.9)),
     ],
 )
-def test_a_wrong_run_refutes_its_part_alone(part: str, wrong: Arm) -> None:
+def test_a_wrong_run_refutes_its_part_alone(part: str, wrong: ComparableRuns) -> None:
     found = verdicts(wrong)
     assert found.pop(part) == REFUTED
     assert set(found.values()) == {SUPPORTED}

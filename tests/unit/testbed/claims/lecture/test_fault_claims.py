@@ -22,7 +22,7 @@ from testbed.runner.simulation import simulate
 from testbed.simulator.oracles import reference
 from testbed.summary.verdicts import wording
 from testbed.verdicts import verdict
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, Finding
 
 pytestmark = pytest.mark.long
@@ -39,7 +39,7 @@ def arm(
     sizes: Mapping[int, int] = SIZES,
     retention: str = "forever",
     **drawn: Any,
-) -> Arm:
+) -> ComparableRuns:
     """An arm of epidemics that the reference draws; `stated_loss` is what the runs claim."""
     frames = []
     for nodes, runs in sizes.items():
@@ -61,7 +61,7 @@ def arm(
         "faults": describe(faults),
     }
     rows = pd.concat(frames, ignore_index=True).assign(voided=False, unhealthy="", directory=0)
-    return Arm("push", conditions, rows, faults=faults)
+    return ComparableRuns("push", conditions, rows, faults=faults)
 
 
 def verdicts(findings: list[Finding]) -> dict[str, str]:
@@ -69,24 +69,24 @@ def verdicts(findings: list[Finding]) -> dict[str, str]:
 
 
 @pytest.fixture(scope="module")
-def clean() -> Arm:
+def clean() -> ComparableRuns:
     return arm(0.0)
 
 
-def test_half_the_packets_lost_supports_c5(clean: Arm) -> None:
+def test_half_the_packets_lost_supports_c5(clean: ComparableRuns) -> None:
     found = packet_loss.assess([clean, arm(0.5), arm(0.5, 4)])
     assert set(verdicts(found).values()) == {SUPPORTED}
     assert len(found) == 5
 
 
-def test_less_loss_than_stated_refutes_the_factors_of_c5(clean: Arm) -> None:
+def test_less_loss_than_stated_refutes_the_factors_of_c5(clean: ComparableRuns) -> None:
     mild = [arm(0.2, b, stated_loss=0.5) for b in (2, 4)]
     rows = verdicts(packet_loss.assess([clean, *mild]))
     assert rows.pop(packet_loss.FORM) == SUPPORTED
     assert set(rows.values()) == {REFUTED}
 
 
-def test_runs_that_left_nodes_out_have_no_factor(clean: Arm) -> None:
+def test_runs_that_left_nodes_out_have_no_factor(clean: ComparableRuns) -> None:
     broken = arm(0.5)
     broken.rows.loc[0, "rounds_to_all"] = np.inf
     rows = verdicts(packet_loss.assess([clean, broken]))
@@ -115,32 +115,32 @@ def test_c5_states_the_loss_that_the_kernel_counted(tmp_path: Path) -> None:
 DEAD = {n: SIZES[n] for n in (32, 64, 128)}
 
 
-def test_half_the_nodes_dead_supports_c6(clean: Arm) -> None:
+def test_half_the_nodes_dead_supports_c6(clean: ComparableRuns) -> None:
     dead = arm(0.0, faults=node_failure.HALF_DEAD[0], sizes=DEAD, crashed=lambda n: n // 2)
     rows = verdicts(node_failure.assess(dead, arm(0.5), clean))
     assert set(rows.values()) == {SUPPORTED}
     assert len(rows) == 3
 
 
-def test_fewer_dead_than_stated_refute_c6(clean: Arm) -> None:
+def test_fewer_dead_than_stated_refute_c6(clean: ComparableRuns) -> None:
     dead = arm(0.0, faults=node_failure.HALF_DEAD[0], sizes=DEAD, crashed=lambda n: n // 8)
     rows = verdicts(node_failure.assess(dead, arm(0.5), clean))
     assert rows[node_failure.HALVED] == rows[node_failure.RELIABILITY] == REFUTED
 
 
-def test_survivors_left_out_refute_the_reach_of_c6(clean: Arm) -> None:
+def test_survivors_left_out_refute_the_reach_of_c6(clean: ComparableRuns) -> None:
     dead = arm(0.0, faults=node_failure.HALF_DEAD[0], sizes=DEAD, crashed=lambda n: n // 2)
     dead.rows.loc[dead.rows.index % 4 == 0, "rounds_to_all"] = np.inf
     rows = verdicts(node_failure.assess(dead, arm(0.5), clean))
     assert rows[node_failure.REACH] == rows[node_failure.HALVED] == REFUTED
 
 
-def dying(fan_out: int, *, loss_ratio: float = 0.5, **drawn: Any) -> Arm:
+def dying(fan_out: int, *, loss_ratio: float = 0.5, **drawn: Any) -> ComparableRuns:
     given = {"sizes": {64: 1500}, "retention": "infect_and_die", "replacement": False, **drawn}
     return arm(loss_ratio, fan_out, stated_loss=0.5, **given)
 
 
-def crashing(ratio: float) -> Arm:
+def crashing(ratio: float) -> ComparableRuns:
     return arm(
         0.0, 2, die_out.CRASHES, sizes={64: 1500}, crash_ratio=ratio, replacement=False, horizon=8.0
     )
@@ -149,7 +149,7 @@ def crashing(ratio: float) -> Arm:
 def first_round(falls: bool) -> Any:
     """Runs that died out by how many their source reached: as q0^m, or as q0 whatever m."""
 
-    def after(_: Arm, infected: int) -> Any:
+    def after(_: ComparableRuns, infected: int) -> Any:
         chance = 0.236 ** (infected if falls else 1)
         return Proportion(round(700 * chance), 700)
 

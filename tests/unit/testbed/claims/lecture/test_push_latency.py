@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from testbed import claims
 from testbed.verdicts import rules
-from testbed.verdicts.selection import Arm, select_dissemination_arms
+from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.verdict import Verdict
 from tests import synthetic
 
@@ -110,13 +110,13 @@ def test_runs_with_limited_retention_are_not_judged_by_c1() -> None:
 # The rule itself, on times of a known law.
 
 
-def arm_of(law: dict[int, Floats]) -> Arm:
+def arm_of(law: dict[int, Floats]) -> ComparableRuns:
     frames = [
         pd.DataFrame({"nodes": n, "rounds_to_all": times, "voided": False, "unhealthy": ""})
         for n, times in law.items()
     ]
     (arm,) = select_dissemination_arms([synthetic.latency((8,), 10)], "push")
-    return Arm("push", arm.conditions, pd.concat(frames, ignore_index=True))
+    return ComparableRuns("push", arm.conditions, pd.concat(frames, ignore_index=True))
 
 
 def times(power: float, runs: int = 60, spread: float = 0.15) -> dict[int, Floats]:

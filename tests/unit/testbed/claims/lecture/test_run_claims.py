@@ -26,7 +26,7 @@ from testbed.claims.lecture import (
 )
 from testbed.claims.rules.model_samples import ModelSampler
 from testbed.verdicts import verdict
-from testbed.verdicts.selection import Arm
+from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED, Finding
 from tests.unit.testbed.claims.lecture.test_fault_claims import arm as free
 
@@ -37,32 +37,32 @@ LARGE = {**SIZES, 256: 60}
 
 
 @cache
-def in_step(protocol: str, **conditions: Any) -> Arm:
+def in_step(protocol: str, **conditions: Any) -> ComparableRuns:
     """Runs in synchronous rounds that say of themselves that b = 1 and nothing is lost."""
     drawn = ModelSampler(seed=3, factor=1.0).arm(LARGE, protocol, **conditions)
     return replace(drawn, conditions={**drawn.conditions, "fan_out": 1, "loss_ratio": 0.0})
 
 
-def counted(most: float) -> Arm:
+def counted(most: float) -> ComparableRuns:
     """Hosts that send so many times what they may."""
     given = free(0.0, sizes=SIZES)
     limits = given.rows["nodes"].map(lambda n: 2 * int(np.ceil(np.log(n - 1))))
     return replace(given, rows=given.rows.assign(most_early_sends=limits * most))
 
 
-def busiest(times: Callable[[Any], Any]) -> Arm:
+def busiest(times: Callable[[Any], Any]) -> ComparableRuns:
     """The busiest host sends b messages a round, times a factor."""
     given = free(0.0, sizes=SIZES)
     return stretched("most_sends", lambda rows: 2 * rows["rounds_to_all"] * times(rows), given)
 
 
-def infected_at_once(given: Arm) -> Arm:
+def infected_at_once(given: ComparableRuns) -> ComparableRuns:
     """All nodes but the source have the multicast after one round."""
     curves = [np.minimum(each, 1.0) for each in given.rows["infected_at"]]
     return replace(given, rows=given.rows.assign(infected_at=curves))
 
 
-def stretched(column: str, law: Callable[[Any], Any], given: Arm) -> Arm:
+def stretched(column: str, law: Callable[[Any], Any], given: ComparableRuns) -> ComparableRuns:
     """Runs in which one number of each is another."""
     return replace(given, rows=given.rows.assign(**{column: law(given.rows)}))
 
@@ -71,29 +71,29 @@ def linear(rows: Any) -> Any:
     return rows["nodes"] / 4
 
 
-def pulled(pull: Arm) -> list[Finding]:
+def pulled(pull: ComparableRuns) -> list[Finding]:
     return [pull_second_half.assess(pull, in_step("push"))]
 
 
-def crossing(packets: float) -> Arm:
+def crossing(packets: float) -> ComparableRuns:
     """Saturated batches of four subnets, b = 2, with so many packets a round at the core."""
     sizes = {16: 2000.0, 64: 2000.0}
     rows = pd.DataFrame({"nodes": [*sizes], "rounds": [*sizes.values()], "branches": 4, "runs": 1})
     counts = rows["rounds"] * packets
-    return Arm(
+    return ComparableRuns(
         "topology_aware",
         {"evidence": "emulated", "fan_out": 2},
         rows.assign(core_packets=counts, voided=False, unhealthy=""),
     )
 
 
-def busy(law: Callable[[Any], Any]) -> Arm:
+def busy(law: Callable[[Any], Any]) -> ComparableRuns:
     """Streams whose busiest node has so much to do, give or take a twentieth."""
     nodes = np.repeat([8, 16, 32, 64], 6)
     noise = np.random.default_rng(1).normal(1, 0.05, len(nodes))
     columns = {"nodes": nodes, "busiest_node": law(nodes) * noise, "delivery_ratio": 1.0}
     rows = pd.DataFrame(columns).assign(voided=False, unhealthy="")
-    return Arm("push", {"evidence": "emulated"}, rows)
+    return ComparableRuns("push", {"evidence": "emulated"}, rows)
 
 
 RIGHT: dict[str, tuple[Callable[[], list[Finding]], int]] = {

@@ -41,7 +41,7 @@ class FakeSession(Recorder):
         self.said: list[str] = []
         super().__init__(self.said)
         self.graph = graph
-        self.multicast = self.skipping = None
+        self.multicast = self.virtual_time_fleet = None
         self.unplanned_loss = UnplannedLoss(graph)
         self.ready: set[int] = set()
         self.fleet = Recorder([])

@@ -242,7 +242,11 @@ def test_a_maelstrom_command_alone_describes_a_program(tmp_path, monkeypatch) ->
     (tmp_path / "my {node}.py").write_text("")
     program = catalog.find("maelstrom:python3 './my {node}.py' --fast")
     assert program.name == "my {node}" and program.speaks == "maelstrom"
-    assert program.filled(program.start, {}) == ["python3", f"{tmp_path}/my {{node}}.py", "--fast"]
+    assert program.fill_placeholders(program.start, {}) == [
+        "python3",
+        f"{tmp_path}/my {{node}}.py",
+        "--fast",
+    ]
     assert description_reader.parse(program.source) == program
 
 

@@ -40,7 +40,7 @@ def test_all_outputs_agree_with_the_table(tmp_path: Path, experiment: str, metri
     assert "not comparable" in result.headline.lower()
     assert not differences._assess_comparability(metric, result.summary)["comparable"]
     assert "not comparable" in next(tmp_path.rglob("table.csv")).read_text()
-    figure = figures.figure(metric)
+    figure = figures.make_figure(metric)
     rivals = [pareto.Candidate(row, {metric: figure.mean(row)}) for row in result.summary]
     assert pareto.find_unbeaten(rivals) == [True, True]
     assert any("comparable" in text.get_text() for text in result.plot().findobj(Text))
@@ -54,7 +54,7 @@ def test_a_cell_that_a_fault_came_too_late_for_is_not_the_cheapest(late_runs, is
         | {"bounds": bounds, "late_faults": {"after_end": {"kill": late}}}
         for name, cost, late in (("push", 4, late_runs), ("pull", 8, 0))
     }
-    found = cheapest_cell.find_cheapest(rivals, figures.of([*rivals.values()]))
+    found = cheapest_cell.find_cheapest(rivals, figures.choose_summary_figures([*rivals.values()]))
     assert (found is not None and found.name == "push") == is_named
 
 
@@ -64,9 +64,9 @@ def test_a_load_that_a_timer_biases_beats_no_rival(has_timer) -> None:
     rows = {name: row(name, 9, traffic=cost) | bounds for name, cost in (("push", 4), ("pull", 8))}
     if has_timer:
         rows["push"]["slow_timer"] = {"name": "sync", "period_rounds": 60, "needs": {"rounds": 120}}
-    found = cheapest_cell.find_cheapest(rows, figures.of([*rows.values()]))
+    found = cheapest_cell.find_cheapest(rows, figures.choose_summary_figures([*rows.values()]))
     assert (found is not None and found.name == "push") != has_timer
-    means = [{"traffic": figures.figure("traffic").mean(each)} for each in rows.values()]
+    means = [{"traffic": figures.make_figure("traffic").mean(each)} for each in rows.values()]
     assert pareto.find_unbeaten([*map(pareto.Candidate, rows.values(), means)]) == [True, has_timer]
 
 
@@ -87,4 +87,4 @@ def test_seconds_have_no_ratio_if_a_chosen_round_paces_only_one_side(
     rounds = {"round_s": round_s, "given_round_s": given_round_s}
     rows = [row("push", 9) | rounds, row("node", 9) | rounds | other]
     found = [*comparability.find_mismatches("seconds_to_all", rows)]
-    assert found == ([] if is_comparable else [comparability.Mismatch.CHOSEN_ROUND])
+    assert found == ([] if is_comparable else [comparability.Mismatch.AUTOMATIC_ROUND_LENGTH])

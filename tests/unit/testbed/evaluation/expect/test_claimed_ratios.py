@@ -12,7 +12,7 @@ from testbed.cli import main
 from testbed.evaluation.effects import baseline_choice, comparability
 from testbed.evaluation.effects.axes import Grid
 from testbed.evaluation.expect import comparison_claims
-from testbed.evaluation.rows import cell_summary, equal_terms
+from testbed.evaluation.rows import cell_summary, measurement_checks
 from testbed.experiment.expect import claim_parser
 from testbed.summary.verdicts import wording
 from tests.generated.known_ratios import count_verdicts, make_row
@@ -73,7 +73,9 @@ def test_a_factor_must_hold_with_the_delay_of_ignored_rates(claim, own, word):
 def test_a_negative_mean_is_no_lower_bound():
     """A program's load can be negative, because its idle traffic is subtracted."""
     [bound] = claim_parser.parse("added_core_packets <= push")
-    assert not equal_terms.omits_delay(bound.metric, make_row(bound, "mine", around(-1)))
+    assert not measurement_checks.omits_transmission_delay(
+        bound.metric, make_row(bound, "mine", around(-1))
+    )
 
 
 def test_the_interval_is_fiellers():
@@ -251,7 +253,9 @@ def test_a_side_that_gives_up_can_lose_but_not_win(metric, relation, own, baseli
 def test_the_table_does_not_reward_giving_up_either():
     [bound] = claim_parser.parse("traffic_to_last < push")
     rows = [make_row(bound, "mine", around(5), **GIVES_UP), make_row(bound, "push", around(10))]
-    assert [*comparability.find_mismatches(bound.metric, rows)] == [comparability.Mismatch.COVERAGE]
+    assert [*comparability.find_mismatches(bound.metric, rows)] == [
+        comparability.Mismatch.UNEQUAL_COVERAGE
+    ]
 
 
 def test_totals_are_compared_with_both_coverages():

@@ -38,14 +38,16 @@ def summarise(metric, values):
     ],
 )
 def test_the_table_has_an_interval_that_is_possible(metric, values, text):
-    column = text_tables.make_metric_column(figures.figure(metric), [summarise(metric, values)])
+    column = text_tables.make_metric_column(
+        figures.make_figure(metric), [summarise(metric, values)]
+    )
     assert column.cells == [text]
 
 
 def test_equal_runs_have_no_interval_but_can_still_differ_from_others():
     fast, slow = (summarise("rounds_to_all", [rounds] * 8) for rounds in (3, 4))
     assert (fast["rounds_to_all"]["low"], fast["rounds_to_all"]["high"]) == (None, None)
-    time = figures.figure("rounds_to_all")
+    time = figures.make_figure("rounds_to_all")
     assert time.mean(fast).is_below(time.mean(slow), 0.05)
 
 
@@ -66,6 +68,6 @@ def test_the_interval_contains_a_skewed_mean_more_often_than_students():
 
 def test_a_cut_interval_does_not_make_a_test_bolder():
     row = summarise("seconds_to_all", [0.1, 0.2, 3])
-    mean = figures.figure("seconds_to_all").mean(row)
+    mean = figures.make_figure("seconds_to_all").mean(row)
     assert mean.low == 0
     assert mean.estimate.se == pytest.approx(estimates.mean([100, 200, 3000]).se)

@@ -55,7 +55,7 @@ def test_traces_are_the_load_only_if_the_core_counted_them(tmp_path: Path) -> No
     tables = simulate(tmp_path, str(tmp_path / "two.toml"), repeats=3).tables
     assert (
         load_metric.choose_core_load(cell_summary.summarize_cells(tables)).metric
-        == load_metric.CROSSINGS
+        == load_metric.INTER_SUBNET_SEND_RATE
     )
     # The errors of two runs cancel in the sum of their cell.
     batches = tables.batches.copy()

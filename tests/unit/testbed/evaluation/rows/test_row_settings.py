@@ -23,7 +23,7 @@ def names(*settings: dict, **fields: list) -> list[str]:
     rows = [row(each.get("protocol", "push")) | {"settings": each} for each in settings]
     for name, values in fields.items():
         rows = [each | {name: value} for each, value in zip(rows, values, strict=True)]
-    return cell_summary.names(rows)
+    return cell_summary.make_row_labels(rows)
 
 
 def test_an_option_that_two_protocols_set_differently_is_stated_once(tmp_path: Path) -> None:
@@ -42,7 +42,9 @@ def as_rows(*cells: Conditions) -> list:
 def test_an_option_that_one_protocol_varies_is_in_all_names() -> None:
     cells = [("push", 1), ("push", 2), ("pull", 1)]
     rows = as_rows(*(Conditions(protocol, {"fan_out": b}) for protocol, b in cells))
-    assert cell_summary.names(rows) == [f"{protocol} (fan_out = {b})" for protocol, b in cells]
+    assert cell_summary.make_row_labels(rows) == [
+        f"{protocol} (fan_out = {b})" for protocol, b in cells
+    ]
     assert row_settings.format_fixed_settings(rows) == ""
 
 
@@ -53,11 +55,11 @@ def test_the_round_and_horizon_that_a_program_got_are_in_no_name() -> None:
         )
 
     rows = as_rows(Conditions("srm", run=RunSettings(horizon_rounds=40)), flood(20))
-    assert (cell_summary.names(rows), row_settings.format_fixed_settings(rows)) == (
+    assert (cell_summary.make_row_labels(rows), row_settings.format_fixed_settings(rows)) == (
         ["srm", "flood"],
         "",
     )
-    varied = cell_summary.names(as_rows(flood(20), flood(30)))
+    varied = cell_summary.make_row_labels(as_rows(flood(20), flood(30)))
     assert varied == ["flood (horizon_rounds = 20)", "flood (horizon_rounds = 30)"]
 
 
@@ -66,13 +68,13 @@ def test_parameters_implied_by_the_topology_are_left_out_of_row_names() -> None:
         Conditions(topology="star", parameters={"subnets": 4}),
         Conditions(topology="ring", parameters={"subnets": 6}),
     )
-    assert cell_summary.names(rows) == ["push (star)", "push (ring)"]
+    assert cell_summary.make_row_labels(rows) == ["push (star)", "push (ring)"]
     assert row_settings.format_fixed_settings(rows) == "settings: subnets = 4 for star, 6 for ring"
 
 
 def test_hosts_that_stop_after_one_round_are_always_stated() -> None:
     rows = as_rows(Conditions(options={"retention": "infect_and_die"}))
-    assert cell_summary.names(rows) == ["push"]
+    assert cell_summary.make_row_labels(rows) == ["push"]
     assert (
         row_settings.format_fixed_settings(rows) == "settings: retention = infect_and_die for push"
     )

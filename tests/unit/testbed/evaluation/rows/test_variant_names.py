@@ -10,7 +10,7 @@ import pytest
 
 from agents.options import OptionInfo, describe
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.conditions import EFFORT
+from testbed.analysis.queries.conditions import MEASUREMENT_EFFORT_SETTINGS
 from testbed.evaluation.rows import variant_names
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
@@ -102,9 +102,9 @@ def test_a_setting_of_the_run_makes_a_variant_unless_it_goes_with_the_size() -> 
 
 def test_a_setting_that_the_plot_already_shows_is_left_out_of_variant_names() -> None:
     cells = [{"faults": [KILL]}, {"faults": [{**KILL, "at_s": 1.0}]}]
-    assert names_of(*cells, beside=("kill at_s",)) == ["", ""]
+    assert names_of(*cells, omitted_settings=("kill at_s",)) == ["", ""]
     assert names_of({}, {"nodes": 16}) == ["8 hosts", "16 hosts"]
-    assert names_of({}, {"nodes": 16}, beside=("nodes",)) == ["", ""]
+    assert names_of({}, {"nodes": 16}, omitted_settings=("nodes",)) == ["", ""]
 
 
 def test_a_value_too_long_for_a_name_gets_a_number() -> None:
@@ -127,7 +127,7 @@ SITUATIONS: list[dict[str, Any]] = [
 @pytest.mark.long
 @pytest.mark.parametrize(
     "info",
-    [each for each in describe(RunSettings) if each.name not in EFFORT],
+    [each for each in describe(RunSettings) if each.name not in MEASUREMENT_EFFORT_SETTINGS],
     ids=lambda info: info.name,
 )
 def test_two_values_of_a_relevant_setting_give_two_arms_and_two_variants(
@@ -164,7 +164,7 @@ def test_two_lists_along_the_sizes_are_two_variants_unless_one_continues_the_oth
             recorded(*({"nodes": n, "run": RUN | {"messages": m}} for n, m in each.items()))
             for each in lists
         ]
-        return [*map(set, named(*tables, beside=("nodes",)))]
+        return [*map(set, named(*tables, omitted_settings=("nodes",)))]
 
     assert names({8: 20, 16: 10}, {8: 20, 16: 5}) == [{"messages = 20,10"}, {"messages = 20,5"}]
     assert names({8: 20, 16: 10}, {16: 10, 32: 5}) == [{""}, {""}]

@@ -238,7 +238,7 @@ def test_correct_nodes_are_up_and_on_the_sources_side_of_a_partition() -> None:
     assert state.correct(0) == {0, 4, 5, 6, 7}
     state.apply(timeline.steps[0])
     assert state.correct(0) == {0} and state.correct(4) == {4, 5, 6, 7}
-    assert state.parted(0, 4) and not state.parted(4, 5)
+    assert state.are_disconnected(0, 4) and not state.are_disconnected(4, 5)
     state.apply(timeline.steps[1])
     for undo in ("restart", "resume", "up"):
         state.apply(Step(0, undo, (), 9))

@@ -35,10 +35,10 @@ def test_the_end_of_an_already_healed_partition_does_not_heal_another() -> None:
         {"kind": "heal", "at_s": 2},
         {"kind": "partition", "at_s": 3, "sets": [[0]]},
     )
-    assert course.until(1).parted(0, 4)
-    assert not course.until(2).parted(0, 4)
-    assert course.until(3).parted(0, 1)
-    assert course.until(9).parted(0, 1), "the end of the first, at 5 s, heals nothing"
+    assert course.until(1).are_disconnected(0, 4)
+    assert not course.until(2).are_disconnected(0, 4)
+    assert course.until(3).are_disconnected(0, 1)
+    assert course.until(9).are_disconnected(0, 1), "the end of the first, at 5 s, heals nothing"
 
 
 def test_heal_ends_all_partitions() -> None:
@@ -87,11 +87,11 @@ def test_a_router_s_link_is_down_until_the_last_fault_lets_go_or_link_up_lifts_a
     first = {"kind": "link_down", "at_s": 1, "for_s": 2, "router": "r2"}
     second = {"kind": "link_down", "at_s": 2, "for_s": 3, "router": "r2"}
     course = Course(first, second)
-    assert course.until(4).severed == {"r2"} and course.until(4).parted(0, 4)
-    assert course.until(5).severed == set() and not course.until(5).parted(0, 4)
+    assert course.until(4).down_links == {"r2"} and course.until(4).are_disconnected(0, 4)
+    assert course.until(5).down_links == set() and not course.until(5).are_disconnected(0, 4)
     course = Course(first, second, {"kind": "link_up", "at_s": 2.5, "router": "r2"})
-    assert course.until(2).severed == {"r2"}
-    assert course.until(2.5).severed == set()
+    assert course.until(2).down_links == {"r2"}
+    assert course.until(2.5).down_links == set()
 
 
 @pytest.mark.parametrize(
@@ -116,8 +116,8 @@ def test_link_up_without_a_place_is_for_routers_too() -> None:
     course = Course(
         {**down, "nodes": [1]}, {**down, "router": "r2"}, {"kind": "link_up", "at_s": 2}
     )
-    assert course.until(1).down == {1} and course.state.severed == {"r2"}
-    assert course.until(2).down == set() and course.state.severed == set()
+    assert course.until(1).down == {1} and course.state.down_links == {"r2"}
+    assert course.until(2).down == set() and course.state.down_links == set()
 
 
 def test_an_agent_killed_while_paused_restarts_unpaused() -> None:

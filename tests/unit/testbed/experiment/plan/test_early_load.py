@@ -128,7 +128,9 @@ def test_first_copies_cast_doubt_only_on_the_load_that_they_add_to(tmp_path: Pat
 def test_a_load_of_zero_keeps_no_bound_and_reopens_an_older_broken_one(tmp_path: Path) -> None:
     protocol = write(tmp_path, targets="[near]")
     with pytest.MonkeyPatch.context() as older:
-        without_direction = load_samples._OMISSIONS["no_packets"]._replace(needs_spread=False)
+        without_direction = load_samples._OMISSIONS["no_packets"]._replace(
+            needs_per_multicast_count=False
+        )
         older.setitem(load_samples._OMISSIONS, "no_packets", without_direction)
         older.setattr(provenance, "code_hash", lambda *_: "older")
         (word, reason), (of_lower, _) = judge(tmp_path, protocol, f"{LOAD} <= 9", f"{LOAD} >= 1")

@@ -14,7 +14,7 @@ from testbed.emulator.hosts.hang_detector import STATES
 from testbed.experiment.plan import void_reasons
 from testbed.records.fidelity import health
 
-ON_TIME = dict.fromkeys(health.GATES, 0.001)
+ON_TIME = dict.fromkeys(health.LATENESS_CHECKS, 0.001)
 
 
 def events(*rows: tuple[int, str, float], time_ns: int = 0) -> pd.DataFrame:
@@ -212,8 +212,8 @@ def test_the_lateness_of_a_cell_is_that_of_the_runs_that_may_not_be_void(
 ) -> None:
     table = runs(*range(41)).assign(**ON_TIME, kind=kind)
     table.loc[7, "receive_p99_s"] = 0.1
-    assert health.late_share(table) == pytest.approx(late)
-    assert health.late_share(table, ["tick_p99_s"]) == pytest.approx(0.002)
+    assert health.compute_lateness_ratio(table) == pytest.approx(late)
+    assert health.compute_lateness_ratio(table, ["tick_p99_s"]) == pytest.approx(0.002)
 
 
 def test_late_rounds_and_receipts_are_lateness() -> None:

@@ -179,7 +179,7 @@ def test_a_replay_marks_a_partition_and_says_what_its_numbers_count(tmp_path: Pa
     assert "4 hosts were cut off from the source, from the start until round 10." in text
     assert len(re.findall(r">\d+ sent</text>", text)) == 2 and "packets</text>" not in text
     assert "including those that were lost" in text and 'class="parted"' in text
-    (epidemic,) = epidemics.of(run_directory.load(run_dir))
+    (epidemic,) = epidemics.make_epidemics(run_directory.load(run_dir))
     ((left, _, width, _),) = epidemic.partitions[0].frames
     for (x, _), time in zip(epidemic.layout.hosts, epidemic.times, strict=True):
         assert (left < x < left + width) == (time >= epidemic.partitions[0].periods[0][1])
@@ -208,7 +208,7 @@ def _spoilt(value: object) -> object:
 
 def test_an_epidemic_is_the_recorded_one() -> None:
     tables = run_directory.load(STORED / SIMULATED)
-    (epidemic,) = epidemics.of(tables)
+    (epidemic,) = epidemics.make_epidemics(tables)
     assert epidemic.nodes == tables.runs["nodes"].max() == 16
     mine = tables.deliveries[tables.deliveries["run"] == epidemic.run]
     rounds = mine.set_index("host")["time_ns"].sort_index() / 0.5e9

@@ -34,7 +34,7 @@ def list_disagreements(result: testbed.Result) -> list[str]:
         points = drawn[drawn["metric"] == metric].to_dict("records")
         for row, point in zip(table.to_dict("records"), points, strict=True):
             note = str(row.get(f"{metric}_note", ""))
-            factor = figures.figure(metric).factor
+            factor = figures.make_figure(metric).factor
             stated = [factor * row[f"{metric}_{end}"] for end in ("mean", "low", "high")]
             if not agrees(stated, note, point):
                 problems.append(f"{metric}: the table has {stated} {note!r}, and the plot {point}")

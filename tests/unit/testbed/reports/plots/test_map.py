@@ -73,7 +73,7 @@ def test_a_protocol_without_rounds_is_drawn_with_its_packets_a_run(tmp_path):
 
 def test_the_player_counts_each_packet_along_its_route(run):
     tables = run_directory.load(run)
-    shown = epidemics.of(tables)[0]
+    shown = epidemics.make_epidemics(tables)[0]
     graph = networks.rebuild_graph(tables.manifest["experiment"]["cells"][shown.cell])
     end = tables.deliveries.query(f"run == {shown.run}")["time_ns"].max()
     sends = tables.events.query(f"run == {shown.run} and event == 'send' and time_ns <= {end}")

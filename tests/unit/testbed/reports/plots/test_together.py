@@ -386,7 +386,7 @@ def test_footnotes_state_an_option_in_which_protocols_differ(runs: Runs, name: s
 def test_legends_call_a_cell_as_the_table_does(runs: Runs, name: str) -> None:
     tables = runs("latency", "nodes=8,12,16", "repeats=3", "protocol.push.fan_out=1,2")
     texts = " ".join(" ".join(labels(drawn(name, tables))).split())
-    names = {*cell_summary.names(cell_summary.summarize_cells(tables))}
+    names = {*cell_summary.make_row_labels(cell_summary.summarize_cells(tables))}
     assert names == {"push (fan_out = 1)", "push (fan_out = 2)", "topology_aware (fan_out = 2)"}
     assert all(name in texts for name in names)
 

@@ -119,10 +119,13 @@ def test_cells_with_faults_are_told_apart_by_the_words_that_differ() -> None:
         summary_row(faults=fault, fault_settings={"partition at_s": 3, "partition for_s": length})
         for fault, length in zip(faults, (3, 9), strict=True)
     ]
-    assert text_tables.names(rows) == ["push (partition for_s = 3)", "push (partition for_s = 9)"]
+    assert text_tables.make_row_labels(rows) == [
+        "push (partition for_s = 3)",
+        "push (partition for_s = 9)",
+    ]
     rows.append(summary_row(faults="kill 0.5 at_s 1", fault_settings={"kill at_s": 1}))
-    assert text_tables.names(rows) == [f"push ({row['faults']})" for row in rows]
-    assert text_tables.names(rows[:1]) == ["push"]
+    assert text_tables.make_row_labels(rows) == [f"push ({row['faults']})" for row in rows]
+    assert text_tables.make_row_labels(rows[:1]) == ["push"]
 
 
 def test_an_experiment_shows_the_claims_that_its_runs_can_judge(

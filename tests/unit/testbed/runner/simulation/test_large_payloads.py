@@ -39,7 +39,10 @@ def test_large_messages_are_compared_in_milliseconds_and_bytes(tmp_path: Path) -
     protocols = ["gossipsub", "push", "plumtree"]
     rows = summary(tmp_path, "wide_area", variant="quick", protocols=protocols)
     assert rows[0]["data_bytes"]["mean"] == 131_072 + 98 * (52 + 28)
-    assert " ms (" in headline.make_headline(rows) and figures.of(rows).cost.metric == "sent_bytes"
+    assert (
+        " ms (" in headline.make_headline(rows)
+        and figures.choose_summary_figures(rows).cost.metric == "sent_bytes"
+    )
     assert {"mean ms to 95%", "kB sent per host"} <= {
         each.head for each in text_tables.make_summary_columns(rows)
     }

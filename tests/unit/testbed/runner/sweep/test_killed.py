@@ -40,7 +40,7 @@ class Here:
     def __len__(self) -> int:
         return 0
 
-    def work_off(self, waiting: deque[Trial], _: object) -> Iterator[TaskResult[Trial]]:
+    def run_tasks(self, waiting: deque[Trial], _: object) -> Iterator[TaskResult[Trial]]:
         while waiting:
             trial = waiting.popleft()
             yield TaskResult(trial, self._work(trial), 1.0, 1)

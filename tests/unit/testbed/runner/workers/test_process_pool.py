@@ -17,7 +17,7 @@ from testbed.runner.workers.process_pool import Workers
 
 def worked(**tasks: Callable[[], Any]) -> dict[str, Any]:
     with Workers(lambda name: tasks[name]()) as workers:
-        return {each.task: each.value for each in workers.work_off(deque(tasks), lambda: 2)}
+        return {each.task: each.value for each in workers.run_tasks(deque(tasks), lambda: 2)}
 
 
 def test_results_are_keyed_by_task_name() -> None:

@@ -117,7 +117,7 @@ def choice(tables: RunTables) -> str:
     stated = []
     for (name, options), runs in tables.runs.groupby(["protocol", "options"]):
         if arrived[runs["run"]].min() == 1:
-            time = figures.number(rounds(tables, protocol=name, options=options))
+            time = figures.format_number(rounds(tables, protocol=name, options=options))
             stated.append(rf"(?=.*(?i:{name})[^:]*: the time to the last receiver [^(]*\b{time}\b)")
     assert len(stated) > 2
     return "".join(stated) + r"At 20% loss, .+ delivered \S+% of the multicasts.+"
@@ -201,7 +201,7 @@ def test_a_dominated_protocol_is_not_among_the_best() -> None:
         row("less arrives, but cheaper", residue=0.1, rounds_to_all=3, traffic=1),
     ]
     best = ["fast", "cheap", "less arrives, but cheaper"]
-    assert [each["protocol"] for each in figures.of(rows).best(rows)] == best
+    assert [each["protocol"] for each in figures.choose_summary_figures(rows).best(rows)] == best
 
 
 def test_an_unclear_difference_promises_no_number_of_runs() -> None:

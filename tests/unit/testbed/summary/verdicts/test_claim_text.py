@@ -156,7 +156,7 @@ def test_an_explicit_share_keeps_its_meaning():
 
 def test_both_limits_on_a_share_of_the_runs_are_judged():
     bounds = expectations.read("file", {"reached_all": {"least": 0.5, "most": 0.9}})
-    assert [(each.keeps(1), each.share) for each in bounds] == [(True, 0.5), (False, 0.1)]
+    assert [(each.is_met_by(1), each.share) for each in bounds] == [(True, 0.5), (False, 0.1)]
 
 
 def test_the_terms_of_all_cells_are_named():

@@ -55,9 +55,9 @@ def test_a_run_that_did_not_finish_has_no_figure_among_the_breaches() -> None:
 
 
 def test_a_value_that_differs_by_rounding_is_at_the_limit() -> None:
-    assert Bound("seconds_to_all", most=0.7).keeps(7 * 0.1)
-    assert not Bound("seconds_to_all", least=0.3, strict=True).keeps(3 * 0.1)
-    assert not Bound("seconds_to_all", most=0.7).keeps(0.700000001)
+    assert Bound("seconds_to_all", most=0.7).is_met_by(7 * 0.1)
+    assert not Bound("seconds_to_all", least=0.3, strict=True).is_met_by(3 * 0.1)
+    assert not Bound("seconds_to_all", most=0.7).is_met_by(0.700000001)
 
 
 def test_a_limit_on_a_share_of_the_runs_is_that_share() -> None:

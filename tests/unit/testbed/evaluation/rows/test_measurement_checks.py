@@ -131,7 +131,7 @@ def test_messages_sent_while_a_run_is_stopped_count_until_the_runs_ended(tmp_pat
 
 def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     result = simulate(tmp_path, protocols=["push", "pull"])
-    assert figures.of(result.summary).cost.metric == "traffic_to_last"
+    assert figures.choose_summary_figures(result.summary).cost.metric == "traffic_to_last"
     compared_costs, _, total = result.headline.partition(" Until it stopped, ")
     assert "12" not in compared_costs and total.startswith("push sent 12 messages per host.")
     total, partial = table(result.summary)["traffic"]
@@ -150,7 +150,7 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     costs = stream.effects.query("name == 'pull' and measure != 'time'")
     assert costs["text"].str.fullmatch(r">[\d.]+ vs [\d.]+, not comparable").tolist() == [True] * 2
     assert costs["ratio"].isna().all() and set(costs["verdict"]) == {"none"}
-    best = figures.of(stream.summary).best(stream.summary)
+    best = figures.choose_summary_figures(stream.summary).best(stream.summary)
     assert [row["protocol"] for row in best] == ["pull", "centralized"]
 
 
@@ -187,7 +187,9 @@ def test_a_cost_that_the_horizon_cut_short_is_a_lower_bound(tmp_path: Path) -> N
 def test_a_run_that_missed_hosts_has_no_last_host(tmp_path: Path) -> None:
     result = simulate(tmp_path, protocols=["pull"], horizon_rounds=1)
     assert result.summary[0]["cost_until"] == "until the runs ended"
-    assert figures.figure("traffic_to_last").counted(result.summary) == "until the last delivery"
+    assert (
+        figures.make_figure("traffic_to_last").counted(result.summary) == "until the last delivery"
+    )
 
 
 @pytest.mark.ci_cases(1)
@@ -262,13 +264,18 @@ def test_push_that_stops_does_not_load_the_core_more_than_endless_push(tmp_path:
         for r in group_comparison.describe_groups(differences.compare_groups(*groups, ())).rows
         if r.metric.endswith("per_round")
     ]
-    assert [(r.metric, r.difference) for r in loads if r.tested] == [(load_metric.CROSSINGS, 0)]
+    assert [(r.metric, r.difference) for r in loads if r.tested] == [
+        (load_metric.INTER_SUBNET_SEND_RATE, 0)
+    ]
     cells = general.cells_of([result.tables for result in results])
     assert (
         layout._choose_headline_metrics([cell.row for cell in cells])[0][-1]
-        == load_metric.CROSSINGS
+        == load_metric.INTER_SUBNET_SEND_RATE
     )
-    assert [labels.describe_period(figures.LOAD, own) for own in (cells[:1], cells[1:], cells)] == [
+    assert [
+        labels.describe_period(figures.CORE_LOAD_METRIC, own)
+        for own in (cells[:1], cells[1:], cells)
+    ] == [
         "until the protocol stopped",
         "while the message spreads",
         "over unequal periods: only some protocols stop",

@@ -14,7 +14,7 @@ from testbed.analysis.queries.load import added_load
 from testbed.analysis.queries.load.cost_period import UNTIL_END, format_count_end
 from testbed.evaluation.rows import cell_row, cell_summary
 from testbed.evaluation.rows.cell_row import Row
-from testbed.experiment.expect.bound import DEFAULT_HOSTS, WITH_HOSTS
+from testbed.experiment.expect.bound import DEFAULT_HOST_FRACTION, HOST_FRACTION_METRICS
 from testbed.experiment.settings import AUTO_ROUND_S
 from testbed.spelling import MAX_NAMED, join_or_count
 
@@ -43,7 +43,7 @@ def find_count_end(metric: str, row: Row) -> str:
 
 def is_lower_bound(metric: str, row: Row) -> bool:
     """Returns whether the horizon cut a cost short in some run or left a percentile unknown, or
-    whether a time `omits_delay`."""
+    whether a time `omits_transmission_delay`."""
     if cell_row.get_entry(row, metric).get("is_lower_bound"):
         return True
     if metric == "traffic_to_last":
@@ -52,14 +52,14 @@ def is_lower_bound(metric: str, row: Row) -> bool:
     return bool(is_cut_short and cell_row.get_entry(row, metric)["mean"])
 
 
-def omits_delay(metric: str, row: Row) -> bool:
+def omits_transmission_delay(metric: str, row: Row) -> bool:
     """Returns whether a time is only a lower bound, because virtual time ignores the links'
     rates."""
     omitted = row.get("omitted_delay", {}).get(metric, 0)
-    return omitted > 0 and omitted > cell_summary.MAX_OMITTED * _get_mean(row, metric)
+    return omitted > 0 and omitted > cell_summary.MAX_OMITTED_DELAY_RATIO * _get_mean(row, metric)
 
 
-def omits_backlog(metric: str, row: Row) -> bool:
+def omits_queued_bytes(metric: str, row: Row) -> bool:
     """Returns whether a count of bytes is too low to compare, because many bytes were still queued
     at the end of the runs."""
     carried, multicasts = (_get_mean(row, name) for name in ("sent_bytes", "multicasts_sent"))
@@ -81,12 +81,12 @@ def depends_on_stopping(metric: str) -> bool:
     return display(metric).cost or traits(metric).kind in ("rate", "peak")
 
 
-def mixes_costs(metric: str, rows: Iterable[Row]) -> bool:
+def mixes_total_and_partial_costs(metric: str, rows: Iterable[Row]) -> bool:
     """Returns whether some rows have a total, and others a partial cost."""
     return len({bool(describe_count_end(metric, row)) for row in rows if metric in row}) > 1
 
 
-def mixes_windows(metric: str, rows: Iterable[Row]) -> bool:
+def mixes_averaging_periods(metric: str, rows: Iterable[Row]) -> bool:
     """Returns whether a rate or a peak is measured up to the protocol's end in only some rows. The
     rounds after the last delivery are busier or quieter than those before it."""
     if traits(metric).kind not in ("rate", "peak"):
@@ -95,7 +95,7 @@ def mixes_windows(metric: str, rows: Iterable[Row]) -> bool:
     return len({cell_row.has_partial_costs(row) for row in spreading if metric in row}) > 1
 
 
-def mixes_lengths(metric: str, rows: Iterable[Row]) -> bool:
+def mixes_run_lengths(metric: str, rows: Iterable[Row]) -> bool:
     """Returns whether a cost or a peak comes from saturated runs of different lengths. Both grow
     with the number of measured rounds."""
     if traits(metric).kind == "peak":
@@ -113,19 +113,23 @@ def mixes_lengths(metric: str, rows: Iterable[Row]) -> bool:
     return len(lengths) > 1
 
 
-def list_host_shares(metric: str, rows: Iterable[Row]) -> list[str]:
+def list_host_percentages(metric: str, rows: Iterable[Row]) -> list[str]:
     """Returns the different percentages of hosts that a metric such as `rounds_to_reach` stands for
     in the rows. The user's claims on a result set that percentage, so results may differ in it."""
-    if metric not in WITH_HOSTS:
+    if metric not in HOST_FRACTION_METRICS:
         return []
-    fractions = {r.get("reach_shares", {}).get(metric, DEFAULT_HOSTS) for r in rows if metric in r}
+    fractions = {
+        r.get("reach_shares", {}).get(metric, DEFAULT_HOST_FRACTION) for r in rows if metric in r
+    }
     return [f"{100 * fraction:.10g}%" for fraction in sorted(fractions)]
 
 
-def is_fair_load(metric: str, rows: Sequence[Row]) -> bool:
+def is_comparable_load(metric: str, rows: Sequence[Row]) -> bool:
     """Returns whether a load is comparable across the rows: it was counted until the protocol
     stopped in all of them, or in none."""
-    return not (mixes_windows(metric, rows) or mixes_costs(metric, rows))
+    return not (
+        mixes_averaging_periods(metric, rows) or mixes_total_and_partial_costs(metric, rows)
+    )
 
 
 def describe_partial_costs(metric: str, rows: Iterable[Row]) -> str:
@@ -135,12 +139,12 @@ def describe_partial_costs(metric: str, rows: Iterable[Row]) -> str:
     return UNTIL_END if len(words) > 1 else "".join(words)
 
 
-def qualify_costs(metric: str, rows: Sequence[Row]) -> str:
+def describe_cost_period(metric: str, rows: Sequence[Row]) -> str:
     """Returns a phrase that says until when costs were counted, such as
     `until the runs ended`; "" for totals. If only some are totals:
     `(pull only until the runs ended)`."""
     words = describe_partial_costs(metric, rows)
-    if not mixes_costs(metric, rows):
+    if not mixes_total_and_partial_costs(metric, rows):
         return words
     names = _name_partial_rows(metric, rows)
     return f"({join_or_count(names) if 0 < len(names) <= _MAX_AXIS_NAMES else 'some'} only {words})"
@@ -149,7 +153,7 @@ def qualify_costs(metric: str, rows: Sequence[Row]) -> str:
 def make_partial_cost_footnote(metric: str, rows: Sequence[Row]) -> str:
     """Returns a footnote that names the protocols with partial costs, if they are too many for an
     axis label; otherwise ""."""
-    names = _name_partial_rows(metric, rows) if mixes_costs(metric, rows) else []
+    names = _name_partial_rows(metric, rows) if mixes_total_and_partial_costs(metric, rows) else []
     text = f"Counted only {describe_partial_costs(metric, rows)}: {', '.join(names)}."
     return text if len(names) > _MAX_AXIS_NAMES else ""
 
@@ -159,7 +163,7 @@ def _name_partial_rows(metric: str, rows: Sequence[Row]) -> list[str]:
     name also has a row with a total."""
     rows = [row for row in rows if metric in row]
     is_partial = [bool(describe_count_end(metric, row)) for row in rows]
-    for names in ([row["protocol"] for row in rows], cell_summary.names(rows)):
+    for names in ([row["protocol"] for row in rows], cell_summary.make_row_labels(rows)):
         if len(set(zip(names, is_partial, strict=True))) == len(set(names)):
             return [*dict.fromkeys(compress(names, is_partial))]
     return []
@@ -192,7 +196,7 @@ def select_rows_with_unequal_rounds(rows: Iterable[Row]) -> list[Row]:
     return with_rounds if len({f"{row['round_s']:.3g}" for row in with_rounds}) > 1 else []
 
 
-def rounds_distort(metric: str, rows: Iterable[Row]) -> bool:
+def is_distorted_by_round_lengths(metric: str, rows: Iterable[Row]) -> bool:
     """Returns whether a metric in seconds is distorted by round lengths that differ, although the
     user did not ask for that. This happens if rounds are "auto", or if a protocol's round is
     compared with a program's period."""
