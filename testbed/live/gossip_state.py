@@ -68,6 +68,8 @@ class GossipState:
         plugin = catalog.load(source)
         fresh_imports.check_variables(source)
         agent_imports.check_imports(source, self.order.options, hosts)
+        if network.links.clock == "skip":
+            virtual_time.check_wall_clock(self.order, layout.agent_graph or layout.graph)
         code = Path(source).read_text(errors="replace") if source.endswith(".py") else ""
         check_no_passwords({plugin.name: f"{self.order.options} {code}"})
         # `DRAWN` says how a message's receivers are chosen. "nested" is the topology-aware rule.
