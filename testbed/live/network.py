@@ -18,6 +18,7 @@ from agents.options import suggest_names
 from testbed import sudo_command
 from testbed.emulator.counters.routers import PROTOCOLS
 from testbed.emulator.kernel.nft import NftError
+from testbed.emulator.lab import attach
 from testbed.emulator.network import net
 from testbed.emulator.network.nodes import Node
 from testbed.emulator.network.tclinks import TCLink
@@ -280,6 +281,7 @@ class Network(InstrumentedNetwork):
         """Makes all nodes reject commands and sockets with this reason, unless it is empty."""
         for node in (*self.hosts, *self.routers):
             node.command_error = reason
+        attach.reject_commands(reason)
 
 
 def add_instruments(network: net.Network) -> None:

@@ -70,8 +70,18 @@ def register(hosts: Mapping[str, int], addresses: Mapping[str, str | None] | Non
     with contextlib.suppress(FileNotFoundError):
         known.insert(0, Path("/etc/hosts").read_text().rstrip("\n") + "\n")
     _NAMES.write_text("".join(known))
+    _write_hosts({"pid": os.getpid(), "hosts": dict(hosts)})
+
+
+def reject_commands(reason: str) -> None:
+    """Makes `testbed attach` reject the registered hosts with this reason, unless it is empty."""
+    if reason and lab_boundary.inside():
+        _write_hosts({**json.loads(_HOSTS.read_text()), "error": reason})
+
+
+def _write_hosts(table: Mapping[str, object]) -> None:
     whole = _HOSTS.with_suffix(f".{os.getpid()}")
-    whole.write_text(json.dumps({"pid": os.getpid(), "hosts": dict(hosts)}))
+    whole.write_text(json.dumps(table))
     whole.rename(_HOSTS)
 
 
@@ -175,6 +185,8 @@ def _look_up_host(lab: Lab, host: str) -> tuple[int, int]:
     hosts: dict[str, int] = table["hosts"]
     if host not in hosts:
         raise UsageError(f"attach: unknown host {host}; {suggest_names(host, hosts)}")
+    if reason := table.get("error"):
+        raise UsageError(f"attach: {host}: {reason}")
     return table["pid"], hosts[host]
 
 
