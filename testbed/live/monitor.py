@@ -240,8 +240,10 @@ class Monitor:
         self.wait_until(self.session.now_ns() + round(seconds * 1e9))
 
     def wait_until(self, time_ns: int) -> None:
-        """Waits until a time on the agents' clock, or until the agents or the counters fail."""
-        while not self.failure and (remaining_ns := time_ns - self.session.now_ns()) > 0:
+        """Waits until a time on the agents' clock, or until the gossip fails or stops."""
+        while (remaining_ns := time_ns - self.session.now_ns()) > 0:
+            if self.failure or self._closed.is_set():
+                return
             if self.session.virtual_time_fleet:
                 self.wait_briefly(time_ns)
             else:
