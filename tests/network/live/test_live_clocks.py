@@ -10,7 +10,9 @@ import pytest
 from mininet.topolib import TreeTopo
 
 import testbed
+from testbed.emulator.lab import attach
 from testbed.errors import Notice, UsageError
+from testbed.live.gossip import get_gossip_state
 from testbed.live.network import add_instruments
 from testbed.records import run_directory
 
@@ -18,6 +20,19 @@ pytestmark = [
     pytest.mark.network,
     pytest.mark.filterwarnings("ignore:.* late", "ignore:.*fell behind", "ignore:.*missing"),
 ]
+
+STOPS_AFTER_TWO_SECONDS = """
+import time
+from agents.protocols.push import Push
+
+class Timed(Push):
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.since = time.monotonic()
+
+    def on_round(self, k, now):
+        return super().on_round(k, now) if time.monotonic() - self.since < 2 else []
+"""
 
 
 def list_children() -> set[str]:
@@ -136,6 +151,7 @@ def test_features_that_need_real_time_are_rejected(start_network) -> None:
         lambda: net["h1"].cmd("true"),
         lambda: net["h1"].popen("true"),
         lambda: net.socket("h1"),
+        lambda: attach._look_up_host(None, "h1"),
         lambda: add_instruments(net),
         net.pingAll,
         net.iperf,
@@ -144,6 +160,24 @@ def test_features_that_need_real_time_are_rejected(start_network) -> None:
             use()
     net["h1"].intf().config(loss=10)
     assert [*net.link_losses()["configured_ratio"]] == [0.1]
+
+
+def test_a_protocol_that_reads_the_machines_clock_is_rejected(start_network, tmp_path) -> None:
+    (path := tmp_path / "timed.py").write_text(STOPS_AFTER_TWO_SECONDS)
+    net = start_network("two_subnets", nodes=4, clock="skip")
+    with pytest.raises(UsageError, match=r'machine.s clock .* use clock="real"'):
+        net.start_gossip(path)
+    path.write_text(STOPS_AFTER_TWO_SECONDS.replace("time.monotonic() - self.since", "now"))
+    assert net.start_gossip(path, seed=1).multicast().wait().reached == 4
+
+
+def test_a_wait_ends_when_the_gossip_is_stopped(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("push")
+    monitor = get_gossip_state(gossip).controller.monitor
+    gossip.stop()
+    monitor.wait(1)
+    with pytest.raises(testbed.TestbedError, match="has stopped"):
+        monitor.check()
 
 
 def test_a_gossip_must_stay_well_below_the_rate_limits(start_network, tmp_path) -> None:
