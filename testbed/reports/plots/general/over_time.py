@@ -254,7 +254,7 @@ class TimePlotWithRecording(TimePlot):
 
     @cached_property
     def grid(self) -> Mapping[tuple[int, int], Panel]:
-        grid = dict(TimePlot.grid.func(self))
+        grid = dict(super().grid)
         for row, metric in enumerate(self.layout.y, 1 + max(row for row, _ in grid)):
             grid[row, 0] = Panel(metric, _RECORDING, [*self.cells])
         return grid
@@ -277,8 +277,8 @@ class TimePlotWithRecording(TimePlot):
             width *= columns
         self._label_inches += self.lines.draw_panel(axes, panel.metric, (width, height))
         if entries := self.lines.make_legend():
-            text_fitting.add_legend_above_axes(axes, entries)
-            self._label_inches += axes.get_legend().get_window_extent().height / axes.figure.dpi
+            legend = text_fitting.add_legend_above_axes(axes, entries)
+            self._label_inches += legend.get_window_extent().height / axes.figure.dpi
 
     def _check_user_axes(self) -> None:
         TimePlot(self.cells, self.layout, None)._check_user_axes()

@@ -101,14 +101,14 @@ def add_legend_above_panels(figure: Figure, panels: Sequence[Axes], entries: Ent
     )
 
 
-def add_legend_above_axes(axes: Axes, entries: Entries) -> None:
+def add_legend_above_axes(axes: Axes, entries: Entries) -> Legend:
     """Adds a legend above the axes and their title, no wider than the axes."""
     title = axes.get_title() or axes.get_title("left")
     lift = (0.4 + 1.6 * len(title.splitlines())) * mpl.rcParams["font.size"] / 72
     lift -= mpl.rcParams["axes.titlepad"] / 72  # only a wider pad, with claims in it, lifts more
     above = axes.title.get_transform() + ScaledTranslation(0, lift, axes.figure.dpi_scale_trans)
     width = axes.bbox.width / axes.figure.dpi
-    _make_legend(
+    return _make_legend(
         axes, entries, width, loc="lower left", bbox_to_anchor=(0, 1), bbox_transform=above
     )
 
