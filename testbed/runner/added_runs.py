@@ -10,6 +10,7 @@ within that look, and the result is an ordinary run directory with more repeats.
 """
 
 import math
+from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
@@ -107,7 +108,7 @@ def _plan_look(
     spent_s = earlier[-1]["spent_s"] if earlier else 0.0
     has_looks_left = sum(look["is_for_growth"] for look in earlier) < LOOKS - 1
     estimate_s = _make_estimator(experiment, engine, tables)
-    done = tables.runs["cell"].value_counts().to_dict()
+    done = Counter(tables.runs["cell"].tolist())
     requests = []
     for verdict in evaluate(tables).verdicts:
         request = _make_request(verdict, done)

@@ -76,7 +76,8 @@ def select_row(row: Mapping[str, Any], look: Look) -> Mapping[str, Any]:
     for any other claim it may be the row of all runs."""
     if not (first := row.get("first_runs", {}).get(str(look.runs))):
         return row
-    return {name: row[name] for name in row if name not in first["missing"]} | first["changed"]
+    kept = {name: row[name] for name in row if name not in first["missing"]}
+    return {**kept, **first["changed"]}
 
 
 def describe_sample(runs: int, omitted_runs: int, *, is_exhausted: bool) -> list[str]:

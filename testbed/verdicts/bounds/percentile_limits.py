@@ -60,8 +60,8 @@ def evaluate_percentile(
     surely, possibly = if_early & if_late, if_early | if_late
     due = runs.groupby(runs).size()
     capacity = _count_capacity(cell.cells[0], due.index, tables)
-    least = _score_runs(surely.groupby(runs).sum(), due, allowed, capacity)
-    most = _score_runs(possibly.groupby(runs).sum(), due, allowed, capacity)
+    least = _score_runs(surely.astype(int).groupby(runs).sum(), due, allowed, capacity)
+    most = _score_runs(possibly.astype(int).groupby(runs).sum(), due, allowed, capacity)
     value = compute_percentile(latencies["seconds"].to_numpy(), fraction)
     lowest = compute_percentile(latencies["at_least_s"].to_numpy(), fraction)
     amount = " to ".join(dict.fromkeys(f"{100 * each.mean():.3g}%" for each in (surely, possibly)))

@@ -116,7 +116,7 @@ def _select_tested_runs(
 ) -> dict[int, tuple[ComparableRuns, RunTables]]:
     """Returns the sample that each of the `current` looks tests, with its tables."""
     tested = {index: (recorded[index], tables) for index in current}
-    counts = {}
+    counts: dict[int, int] = {}
     for index, look in current.items():
         if look.omitted_runs:
             counts |= dict.fromkeys(map(int, recorded[index].rows["cell"].unique()), look.runs)
