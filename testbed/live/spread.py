@@ -1,4 +1,9 @@
-"""One multicast on a running network: `testbed.Spread` for scripts, and the `Rumor` behind it."""
+"""One multicast on a running network: `testbed.Spread` for scripts, and the `Rumor` behind it.
+
+A `Run` is the record of the multicast. Its `order` is the command that started it on the agents,
+and includes the length of a round. Its `link_lateness` says how far the emulation of the links'
+delays fell behind.
+"""
 
 import math
 from collections.abc import Iterator
@@ -26,6 +31,7 @@ class Rumor:
         if timeout_s:
             timeout_s = check_positive("timeout_s", timeout_s)
         horizon = Horizon(WaitLimit(self.monitor.session.now_ns(), run.order.round_s, timeout_s))
+        # A complete run becomes incomplete again if a host has restarted since then.
         self.monitor.reopen(run)
         try:
             while horizon.update(self._read_status()) is not Phase.ENDED:

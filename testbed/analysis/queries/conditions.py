@@ -259,7 +259,7 @@ class Conditions:
             # A setting in ms, such as `check_ms`, differs from its default.
             or self.run._waits()
             or self.over_tcp
-            or self.run.sending_s()
+            or self.run.sending_s()  # the time from a source's first multicast to its last
             or has_timed_fault
             # `turns` marks a kind of fault that switches on and off periodically.
             or any(fault.record.turns or fault.kind == "leave" for fault in self.faults)
@@ -380,7 +380,8 @@ class Conditions:
     @cached_property
     def delay_ms(self) -> tuple[float, float]:
         """Returns the smallest and the largest one-way delay between two hosts, including jitter.
-        Queueing and `check_ms` are not included."""
+        It excludes queueing, and the time that a node spends validating a payload (`check_ms`).
+        """
         if not impairment_effects.any_has_effect(self.impairments, "delays"):
             return 0.0, 0.0
         return networks.compute_delay_range_ms(self.graph)

@@ -16,9 +16,11 @@ from testbed.experiment.programs import catalog
 
 
 class Programs(SharedProcesses):
-    """A `Fleet` that runs the same external program on all hosts."""
+    """Runs the same external program on all hosts. It implements `Fleet`, the interface through
+    which the runner controls the hosts' processes."""
 
     is_silent_between_runs = False
+    """Unlike an agent, a program may send packets while no run is in progress."""
 
     def __init__(
         self,
@@ -45,5 +47,6 @@ class Programs(SharedProcesses):
         self._command += ["--program", program.source]
         self._command += ["--hosts", str(table), "--control", str(control), "--trace", str(trace)]
         self._command += ["--payload-bytes", str(payload_bytes), *(["--pipe"] if pipe else [])]
+        # The base class appends the process's serial number as the value of `--number`.
         self._command += ["--options", json.dumps(dict(options)), "--seed", str(seed), "--number"]
         self._start_drivers(1)

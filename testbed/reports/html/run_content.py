@@ -76,8 +76,9 @@ def load_content(
         manifest, health = dict(tables[0].manifest), dict(tables[0].health)
     summaries = [cell_summary.summarize_cells(each) for each in tables]
     names = _name_experiments(tables)
+    # A replay is a recorded multicast (an epidemic) that the page shows as an animation.
     replays = interleave_replays(tables, summaries, names, validated=validated)
-    shown = limit_replays(replays)
+    shown_replays = limit_replays(replays)
     # The `answer` has the summary sentence (`headline`), the results table and its notes.
     answer = assembly.make_answer([] if validated else summaries[0], verdicts)
     notes = [*answer.remarks]
@@ -99,8 +100,8 @@ def load_content(
             for each, summary, name in zip(tables, summaries, names, strict=True)
             for kind, rows in run_kinds.split_by_kind(summary).items()
         ],
-        epidemics=shown,
-        left_out=len(replays) - len(shown),
+        epidemics=shown_replays,
+        left_out=len(replays) - len(shown_replays),
         health=health,
         runs=sum(len(each.runs) for each in tables),
         voided=sum(len(each.runs) - len(each.valid_runs()) for each in tables),

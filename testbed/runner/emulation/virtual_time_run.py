@@ -7,7 +7,8 @@ A `Replicate` is the record of one run. Its `order` is the start command for the
 `run` is the run's number. Its `reasons` say why the run is void. A run's `Horizon` decides when it
 ends: the multicast is first `SPREADING`, and then the run is `LINGERING` for a few rounds after the
 last delivery. A run is *quiet* if no datagram is in flight, and no node will send one. It waits for
-that if `order.until_quiet` is set.
+that if `order.until_quiet` is set. The fault injector's `playback` tracks which of the planned
+faults and recoveries are still to come.
 """
 
 from math import inf
@@ -36,6 +37,7 @@ class VirtualTimeRun:
         meter: LoadMeter,
         progress: Progress,
     ) -> None:
+        # `virtual_time_fleet` controls the one process that runs all agents and keeps their clock.
         assert session.virtual_time_fleet is not None
         self._session, self._clock = session, session.virtual_time_fleet
         self._replicate = replicate

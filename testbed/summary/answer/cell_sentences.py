@@ -58,13 +58,16 @@ def choose_cells_to_describe(table: Table) -> list[TableCell]:
     rows = [cell.row for cell in (*cells, *table.failed[:2])]
     if comparability.is_distorted_by_faults(rows, table.shown):
         return []
-    stated = {cell for line in table.main_lines for cell in line.effects[0].shown}
+    # The headline states the comparisons in `main_lines`, with the means of their `shown` cells.
+    headline_cells = {cell for line in table.main_lines for cell in line.effects[0].shown}
     # A failure detector always gets a sentence. Nothing else says that it did not report a paused
     # host as failed, which may be the correct behaviour.
-    return [cell for cell in cells if cell not in stated or cell_row.is_detector(cell.row)]
+    return [cell for cell in cells if cell not in headline_cells or cell_row.is_detector(cell.row)]
 
 
 def _describe_cell(table: Table, cell: TableCell, *, with_costs: bool = True) -> str:
+    """Returns a sentence on a cell's result. `with_costs` adds figures such as the messages per
+    host and the core's load."""
     measures = table.default_measures if with_costs else []
     text = result_words.describe_result(cell.row, table.shown, measures, table.rows)
     states_size = result_words.states_size(cell.row, table.shown)

@@ -1,8 +1,9 @@
 """Tests a limit on a mean load, such as `core_packets_per_round <= 40`, with Student's t-test.
 
-Each sample is already a mean over many rounds or runs, but bursts can still skew it. A claim with
-several looks allows for that. A single test does not, so that stored results keep their verdicts.
-A finding's `blocks` are the reasons that rule out any verdict.
+Each sample is already a mean over many rounds or runs, but bursts can still skew the samples. If a
+claim is tested repeatedly as runs are added, each test (a *look*) corrects for skewness. A single
+test does not, so that stored results keep their verdicts. A finding's `blocks` are the reasons that
+rule out any verdict.
 """
 
 import math
@@ -62,6 +63,7 @@ def evaluate_load(
         tested = means.collect_samples(bound.metric, cell, tables) if bound.mean else values
         mean = _allow_for_skewness(mean, np.asarray(tested, float), alpha)
     index = samples.get_cell_index(cell)
+    # An external program's idle traffic may have been subtracted, which adds to the standard error.
     mean = between_groups.add_idle_error(mean, bound.metric, tables, index)
     p_support, p_refute = _compute_p_values(bound, mean, candidates)
 
@@ -94,20 +96,22 @@ def evaluate_load(
 def _allow_for_skewness(
     mean: estimates.Estimate, values: estimates.Floats, alpha: float
 ) -> estimates.Estimate:
-    """Returns the mean with an error that makes a one-sided test at `alpha` as strict as the longer
-    side of the two-sided interval at `alpha`, by Student's or by Hall's method.
+    """Returns the mean with a standard error that is enlarged to allow for skewed `values`. The
+    margin of a one-sided test at `alpha` then matches the longest side of two intervals, Student's
+    and Hall's (which corrects for skewness). Both are two-sided, at the level 1 - `alpha`.
 
-    Runs that lack their share of bursts have both a low mean and a low variance. So five plain
-    tests at 1% confirm a limit at the mean of 50 exponential loads in 7% of the experiments, and
-    of lognormal ones in 14%. Such runs also understate the skewness, so Hall's correction at the
-    same one-sided level still leaves 8%."""
+    A sample that happens to contain few bursts has both a low mean and a low variance. Suppose that
+    the limit equals the true mean. With 50 loads, five uncorrected t-tests at 1% each then wrongly
+    confirm it in 7% of the experiments if the loads are exponential, and in 14% if they are
+    lognormal. Such a sample also understates the skewness, so a one-sided Hall's interval at the
+    same level would still have an error rate of 8%."""
     if len(values) < 2 or np.allclose(values, values[0], rtol=1e-8, atol=0):
         return mean
-    own = estimates.mean(values)
-    student, hall = own.interval(1 - alpha), estimates.compute_hall_interval(values, 1 - alpha)
-    reach = max(student.high - own.value, hall.high - own.value, own.value - hall.low)
-    one_sided_reach = own.interval(1 - 2 * alpha).high - own.value
-    return replace(mean, se=mean.se * reach / one_sided_reach)
+    sample = estimates.mean(values)
+    student, hall = sample.interval(1 - alpha), estimates.compute_hall_interval(values, 1 - alpha)
+    margin = max(student.high - sample.value, hall.high - sample.value, sample.value - hall.low)
+    one_sided_margin = sample.interval(1 - 2 * alpha).high - sample.value
+    return replace(mean, se=mean.se * margin / one_sided_margin)
 
 
 def _compute_p_values(
