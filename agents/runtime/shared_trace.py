@@ -88,8 +88,8 @@ class NodeTrace(trace.Trace):
         if offset == CHUNK_BYTES:
             shared_trace.advance_chunk()
             offset = 0
-        # All arguments are written out. This is called for each datagram, and packing and unpacking
-        # a tuple of arguments would double its time.
+        # The arguments are listed one by one, because this runs for each datagram and `*args`
+        # would double its time. The 0 fills the record's unused byte.
         PACK_INTO(
             shared_trace.map, offset, time_ns, value, run, sequence, peer, origin, parent,
             round, hop, bytes, event, type, reason, 0, self._node,
@@ -97,6 +97,7 @@ class NodeTrace(trace.Trace):
         shared_trace.offset = offset + RECORD_BYTES
 
     def note(self, run: int, time_ns: int, name: str, value: float) -> None:
+        """Records a named value. The name overwrites fields that only messages need."""
         self.put(time_ns, value, run, 0, 0, 0, 0, 0, 0, 0, Event.note, 0, 0)
         start = self._shared_trace.offset - RECORD.size + trace.NAME_OFFSET
         trace.NAME.pack_into(self._shared_trace.map, start, name.encode()[: trace.NAME.size])

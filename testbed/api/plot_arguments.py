@@ -33,8 +33,8 @@ def check_destination(ax: Any, size: Any, output: Any) -> None:
 
 
 def make_view(x: Any, y: Any, hue: Any, col: Any, labels: Any, where: Any, **texts: Any) -> View:
-    """Returns the view for these arguments. `texts` are the title, and the scales and labels of the
-    axes."""
+    """Returns these arguments as a `View`, which holds the user's options for a plot. `texts` are
+    the title, and the scales and labels of the axes."""
     for role, setting in {"x": x, "hue": hue, "col": col}.items():
         if not isinstance(setting, str | None):
             raise make_argument_error(role, setting, "give the name of one setting")
@@ -52,6 +52,7 @@ def make_view(x: Any, y: Any, hue: Any, col: Any, labels: Any, where: Any, **tex
         col or "",
         labels=_convert_labels({} if labels is None else labels),
         where=_convert_where(where or {}),
+        # Keep total and partial costs in one panel, because callers may index the returned axes.
         _shares_cost_panel=True,
         **texts,
     )

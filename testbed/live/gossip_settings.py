@@ -21,7 +21,7 @@ COMMON_SETTINGS = ("round_s", "timing", "payload_bytes", "seed", "core")
 
 _DEFAULT_ROUND_S = 0.2
 _ROUND_PER_HOST_S = 0.001
-"""The default round grows with the network, so that two CPU cores can keep up."""
+"""The default round lasts at least this long per host, so that two CPU cores can keep up."""
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,8 @@ def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> StartC
     """Checks the settings, and returns the command that starts a multicast on the
     agents. The caller adds the run number and the source for each multicast. Values may be strings.
     Raises `UsageError` or `OptionError`."""
-    catalog.forget_edited()
+    catalog.forget_edited()  # reload the user's files, which may have changed
+    # `program` describes an external program, and is None for a Python protocol.
     plugin, program = catalog.load(protocol), catalog.find(protocol)
     if key := min(settings.keys() - list_setting_names(protocol), default=""):
         hint = suggest_names(key, list_setting_names(protocol))
@@ -56,7 +57,8 @@ def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> StartC
 
     defaults = {info.name: info.default for info in describe(plugin.protocol.Options)}
     options = select_given(*defaults)
-    # Hosts gossip forever, unless the user has set a stopping rule or one of its parameters.
+    # Hosts gossip forever, unless the user has set a stopping rule (`retention`) or one of its
+    # parameters (`c`, `k_counter`).
     if defaults.get("retention") == "rounds" and not select_given("retention", "c", "k_counter"):
         options["retention"] = "forever"
     for key in {"fan_out", "neighbours"} & defaults.keys() - options.keys():

@@ -1,7 +1,8 @@
 """Reports the configured and measured loss of a running network's links, and queue overflows.
 
-A shaper applies impairments through a backend, such as netem. In a network that Mininet has built,
-each link has a `Cable` with its own shaper and two sides, one for each direction.
+A shaper applies impairments through a backend, such as netem. A network from one of the testbed's
+topologies has one shaper, and a *port* for each direction of a link. In a network that Mininet has
+built, each link has a `Cable` with its own shaper and two sides, one for each direction.
 """
 
 from collections import Counter, defaultdict
@@ -79,6 +80,7 @@ def _list_lossy_directions(links: LinkImpairments) -> Iterator[DirectionLoss]:
         # netem stores the ratio in 32 bits, so further digits are rounding errors.
         yield DirectionLoss(sender, receiver, round(ratio, 9), "netem", None)
     for each in list_shaped_directions(links):
+        # Skip a direction if the user's `tc` command has replaced the testbed's queue.
         if (each.sender, each.receiver) not in user_losses.replaced:
             yield each
 
@@ -96,7 +98,7 @@ def list_shaped_directions(links: LinkImpairments) -> Iterator[DirectionLoss]:
 def _list_port_directions(
     links: LinkImpairments, is_selected: Callable[[Impairment], bool]
 ) -> Iterator[DirectionLoss]:
-    """Yields the directions of a graph's links that have a selected impairment."""
+    """Yields the direction of each port whose impairment satisfies `is_selected`."""
     shaper = links.net.shaping
     if shaper is None:
         return
@@ -148,7 +150,7 @@ def _count_overflows(links: LinkImpairments) -> Counter[Direction]:
         if all(queue.kind != Netem.name for queue in queues):
             overflows[direction] += sum(queue.dropped for queue in queues if queue.is_root)
     if links.net.shaping and links.net.shaping.backend == Netem.name:
-        altered = links.list_altered_directions()
+        altered = links.list_altered_directions()  # changed by a user's `tc` command
         for each in _list_port_directions(links, lambda impairment: not impairment.loss_ratio):
             if each.counts and (each.sender, each.receiver) not in altered:
                 overflows[each.sender, each.receiver] += each.counts[0]

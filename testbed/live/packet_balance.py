@@ -6,6 +6,9 @@ records, which other traffic does not affect. It treats the links' drops and the
 as upper bounds. To locate a loss, it also balances each segment (the links and switches between
 routers) separately. The check is exact if the network is idle and carries no other traffic.
 
+The `Monitor` reads the agents' traces and records the user's changes to the network. A `Shaper`
+applies the links' impairments. `net.graph` is None if the network comes from a Mininet `Topo`.
+
 These cases are reported as not checked: external programs, IP multicasts and broadcasts, and losses
 while a link is down or its impairments change.
 """
@@ -180,6 +183,7 @@ class PacketBalance:
         """Returns the error that the balance shows, why it could not be checked, and the last
         reading. Either text may be empty."""
         monitor = self._monitor
+        # These are the link directions whose queue a user's `tc` command has changed.
         if altered := self._links.list_altered_directions():
             time.sleep(_PAUSE_S)  # another thread may be in the middle of `set_loss`
             altered = sorted({*altered} & {*self._links.list_altered_directions()})
@@ -217,7 +221,7 @@ class PacketBalance:
     @cached_property
     def _nodes_with_firewalls(self) -> str:
         """The names of the nodes with firewall rules, as one string. It omits rules that are added
-        later and rules in a `Topo`, because `Describer` already makes those runs void."""
+        later and rules in a `Topo`, because such runs are already marked void."""
         nodes = [*self._net.hosts, *self._net.routers] if self._net.graph else []
         return abbreviate_distinct_names(node.name for node in nodes if _has_firewall(node))
 
@@ -290,6 +294,7 @@ class PacketBalance:
         """Returns an error text if agents received more datagrams than were sent; otherwise "". A
         surplus can be detected only while the network is idle."""
         # A late agent may have sent a datagram of the previous run just before the period began.
+        # So the surplus must also show in the totals since the agents started.
         surplus = min(totals[_RECEIVED] - totals[_SENT], self._monitor.datagrams.surplus)
         kills = "kill" in self._collect_fault_kinds()  # a killed agent may not have recorded a send
         impairments = {*self._session.graph.impairments()}
@@ -318,7 +323,8 @@ class PacketBalance:
     def _read_kernel_counts(self) -> _Reading:
         segments, reading = self._segments, _Reading(self._count_resets())
         terms, in_flight = reading.terms, reading.in_flight
-        # A `Topo` has queues of its own, as for `bw`. The shaper counts those of other networks.
+        # Mininet adds its own queues to a `Topo`, for example for the link option `bw`. In other
+        # networks, the shaper counts all queues.
         for direction, queues in list_queues(self._net) if self._net.graph is None else ():
             for queue in queues:
                 terms[segments.get_link_segment(*direction), _LOST] += queue.dropped
@@ -348,8 +354,9 @@ class PacketBalance:
             reading.undelivered[name] = ip["InReceives"] - ip["InDelivers"]
             reading.overflows += udp["RcvbufErrors"]
             reading.all_sent += udp["OutDatagrams"]
-        if skipping := self._session.virtual_time_fleet:
-            in_flight["the network", _IN_FLIGHT] += skipping.held
+        # In virtual time, the agents' driver holds the packets that links are delaying.
+        if virtual_time_driver := self._session.virtual_time_fleet:
+            in_flight["the network", _IN_FLIGHT] += virtual_time_driver.held
         return reading
 
 

@@ -14,6 +14,7 @@ def describe_loss(cells: Sequence[Conditions], *, name_faults: bool = True) -> s
     phrases = []
     if high:
         loss_range = " to ".join(dict.fromkeys(f"{100 * end:.3g}%" for end in (low, high)))
+        # The figure needs qualifying if the end-to-end loss differs from the setting `loss_ratio`.
         if any(cell.uniform_loss != cell.loss_ratio for cell in cells):
             loss_range += " between hosts"
         phrases.append(f"loss {loss_range}")
@@ -25,7 +26,8 @@ def describe_loss(cells: Sequence[Conditions], *, name_faults: bool = True) -> s
 
 
 def list_other_losses(cells: Sequence[Conditions], *, name_faults: bool = True) -> list[str]:
-    """Returns a phrase for each cause of loss that `Conditions.path_loss` leaves out."""
+    """Returns a phrase for each cause of loss that is not included in `Conditions.path_loss`, the
+    lowest and highest loss ratio between two hosts."""
     causes = [*dict.fromkeys(cause for cell in cells for cause in cell.other_link_losses)]
     if any(cell.may_lose_in_queues for cell in cells):
         causes.append("any full queue")

@@ -53,7 +53,9 @@ CLAIM = Claim(
         FORM: Part(
             needs_sizes=True,
             summary="uniform choice: O(N)",
+            # The name of the quantity that the finding lists for each network size.
             by_size=rules.CORE_BY_SIZE,
+            # The sentence for reports; the measured exponent replaces the braces.
             says="the load on the core router grew like N^{}",
             # The part holds if the measured value lies within this margin.
             margin=Interval(0.9, 1.1),
@@ -66,6 +68,7 @@ CLAIM = Claim(
             plot="core_load",
         ),
         CONSTANT: Part(
+            # A user's protocol may have another constant, and still satisfy the claim.
             constant=True,
             # The constant depends on how the protocol chooses its targets.
             set_by_targets=True,
@@ -89,6 +92,7 @@ CLAIM = Claim(
         "an exponent of 0.979 over 16..256 nodes, because nodes do not contact themselves",
         "loss after the core, such as that of loss_ratio, does not matter",
     ),
+    # The claims of one family share a correction for multiple testing.
     family="scaling",
     experiments=("core_load",),
     protocols={"core_load": (PROTOCOL,)},
@@ -117,10 +121,12 @@ def assess(arm: ComparableRuns, *, is_replaced: bool = False) -> list[Finding]:
         return [CLAIM.finding(part, arm, blocks=problems) for part in (FORM, CONSTANT)]
     growth = predicted_load.measured_growth(arm)
     growth_finding = _assess_growth(arm, growth)
-    growth_finding = replace(growth_finding, shown=predicted_load.describe_core_load(growth))
-    if is_replaced:
+    result_sentence = predicted_load.describe_core_load(growth)
+    growth_finding = replace(growth_finding, shown=result_sentence)
+    if is_replaced:  # a user's protocol must also pass the general test of O(N) growth
         growth_finding = constant_load.add_growth_test(growth_finding, arm, growth_laws.LINEAR)
-    # A series of sizes on the lecture's two equal subnets must have a minimum number of sizes.
+    # A *registered* series has several sizes on the built-in `two_subnets`, split equally. Its
+    # constant is tested only if it has enough sizes.
     if size_series.is_registered_series(arm) and (problems := size_series.list_size_blocks(arm)):
         return [growth_finding, CLAIM.finding(CONSTANT, arm, blocks=problems)]
 

@@ -1,7 +1,8 @@
 """Sends commands to a session's agents, reads their reports, and restarts agents that die.
 
-`Session` passes many calls on to the method of the same name here. Those methods are documented in
-`Session`.
+A `Session` controls the agents of one network. It delegates to the methods of the same name here,
+and documents them. The `Fleet` is the set of processes that run the agents. Commands and reports
+are dictionaries: the key "do" holds a command's type, and "is" holds a report's type.
 """
 
 import json
@@ -100,6 +101,7 @@ class AgentControl:
 
         # Reports that the session has not fetched yet.
         self.activity: dict[int, Activity] = {}
+        """For each run, which nodes are busy, and when the last message was seen."""
         self._new_settled_nodes: list[tuple[int, int]] = []
         """Pairs of a run and a node that has delivered, or declared lost, all its multicasts."""
         self._death_reasons: list[VoidReason] = []
@@ -149,7 +151,7 @@ class AgentControl:
     def skip(self, skip: Skip, meanwhile: Callable[[], None]) -> None:
         """Tells the agents to advance virtual time, and waits until they have. Calls `meanwhile`
         repeatedly during a long wait."""
-        self.await_restarts()  # they must have their commands before the clock moves
+        self.await_restarts()  # restarted agents must get their commands before the clock moves
         (process,) = self._fleet.pids
         self._hang_detector.expect_confirmations([process], [SKIP], time.monotonic())
         self.send({"do": "skip", "skip": skip._asdict()})
@@ -166,7 +168,7 @@ class AgentControl:
         return settled
 
     def deaths(self) -> list[VoidReason]:
-        """Returns the reasons of crashes, and of errors in current runs, since the last call."""
+        """Returns the reasons for crashes, and for errors in current runs, since the last call."""
         self.listen(0)
         deaths, self._death_reasons = self._death_reasons, []
         errors, self._run_errors = self._run_errors, []
@@ -294,7 +296,7 @@ class AgentControl:
                 self._new_settled_nodes.append((report["run"], report["node"]))
             elif kind in ("busy", "quiet") and report["run"] in self.activity:
                 self.activity[report["run"]].update(report, time.monotonic_ns())
-            elif kind == "skipping":
+            elif kind == "skipping":  # the driver is still advancing virtual time
                 self._hang_detector.note_progress(report["node"], time.monotonic())
             elif kind == "skipped":
                 self._hang_detector.note_confirmation(report["node"], SKIP, time.monotonic())
@@ -306,7 +308,7 @@ class AgentControl:
                 self._hang_detector.note_confirmation(process, report["run"], time.monotonic())
             elif kind == "exited":
                 self._exited_nodes.add(report["node"])
-            elif kind == "diagnosis":
+            elif kind == "diagnosis":  # a problem was detected in an external program
                 if self._findings.record_report(report):
                     raise BrokenProgram(report["text"])
             elif kind == "error":

@@ -1,8 +1,9 @@
 """Injects the faults of a timeline into an emulated network, with signals and firewall rules.
 
 A killed agent gets SIGKILL and loses its socket. A paused agent is stopped, and its socket fills.
-Links go down at both ends. Partitions and the loss of a fault are rules at the routers
-(`testbed.emulator.hosts.fault_rules`).
+Links go down at both ends. Firewall rules at the routers implement partitions and injected packet
+loss (`testbed.emulator.hosts.fault_rules`). A "weather" fault changes the impairments of links over
+time, following a table (its profile). The `Session` controls the agents of the network.
 
 Each step is done at its time, or some milliseconds later on a busy machine. `executed_steps` has
 the actual times. If a step is too late, `lateness_error` has the reason to void the runs. If a step
@@ -51,7 +52,7 @@ class FaultInjector:
         self.state = State(session.graph.nodes, timeline)
         """The effects that are in force after the steps so far."""
         self.playback = Playback(timeline)
-        """Returns the timeline's steps as they become due."""
+        """A cursor in the timeline. Its `take` returns the new steps that are due by a time."""
         self._executed: list[tuple[int, dict[str, Any]]] = []
         """Each step that was done, with its time."""
         self.windows: list[Window] = []
@@ -75,7 +76,7 @@ class FaultInjector:
         self._restarting: set[int] = set()
         """The nodes that were restarted, and are not ready yet."""
         self._leaving: set[int] = set()
-        """The nodes that have announced that they leave the group, and are about to be killed."""
+        """The nodes that have announced their departure, and are about to be killed."""
         self._overflows_before_pause: dict[int, int] = {}
         """For each node that is paused or catching up, its count of socket overflows before the
         pause."""
@@ -89,6 +90,7 @@ class FaultInjector:
             if fault.profile is not None
         }
         """For each "weather" fault, the profile of link impairments that change over time."""
+        # `effect.on` says what a step affects. Only links and paths need firewall rules.
         if any(step.effect and step.effect.on in ("link", "path") for step in timeline.steps):
             session.rules.install(faults, timeline)
         if timeline.steps:
@@ -155,6 +157,7 @@ class FaultInjector:
         self._switch_host_links(sorted(self.state.down), up=True)
         for name in sorted(self.state.down_links):
             self._switch_router_link(name, up=True)
+        # No link is down any more, so restore the original routes.
         self._session.detours.switch(frozenset(), frozenset())
         # `cuts` and `lossy` are the numbers of the partitions and loss faults in force.
         for fault in sorted(self.state.cuts | self.state.lossy):
@@ -186,7 +189,9 @@ class FaultInjector:
             router_links = [key for key in changed if isinstance(key, str)]
             if changed or not step.effect:  # otherwise another fault has this effect already
                 self._execute_step(step, numbers, router_links)
-            if self._session.virtual_time_fleet:  # the next step may change the routers at once
+            # In virtual time, the next step may change the routers at once, so the agents must
+            # finish this one first.
+            if self._session.virtual_time_fleet:
                 self._session.await_commands()
             self._record_step(step, numbers, began_ns)
 
@@ -204,7 +209,7 @@ class FaultInjector:
                 self._pause(numbers)
             case "resume":
                 self._resume(numbers)
-            case "drop" | "forward":
+            case "drop" | "forward":  # the nodes start or stop dropping their outgoing payloads
                 self._session.set_dropping(numbers, step.do == "drop")
             case "clock":
                 self._step_clocks(numbers, self._faults[step.fault].seconds or 0.0)
@@ -222,7 +227,7 @@ class FaultInjector:
             case "leave":
                 self._leaving |= set(numbers)
                 self._session.leave(numbers)
-            case "flip":
+            case "flip":  # flips one bit of the protocol's data, as memory corruption would
                 self._session.flip(numbers, int(self._faults[step.fault].bit or 0))
             case "weather":
                 self._session.impair(self._link_profiles[step.fault].take(numbers[0]))
@@ -268,6 +273,7 @@ class FaultInjector:
         for node in nodes:
             self._catching_up.pop(node, None)
             self._overflows_before_pause.setdefault(node, self._count_overflows(node))
+        # The fleet is the set of processes that run the agents.
         self._session.fleet.signal(nodes, signal.SIGSTOP)
 
     def _resume(self, nodes: Sequence[int]) -> None:
@@ -303,6 +309,7 @@ class FaultInjector:
         ports = [(self._graph.router_of(host).name, host.subnet, host.name) for host in hosts]
         if not up and addresses:
             self._session.rules.set_hosts_down(addresses, True)
+        # "h1" names the direction towards host h1, and "h1>" the direction away from it.
         links = {
             (host.name, f"{host.name}>"): self._session.net.hosts[node].defaultIntf().link
             for node, host in zip(nodes, hosts, strict=True)
@@ -314,7 +321,7 @@ class FaultInjector:
     def _switch_router_link(self, name: str, *, up: bool) -> None:
         """Sets both ends of a link between routers up or down."""
         link = find_link_by_key(self._graph, name)
-        a, b = link.upper, link.lower
+        a, b = link.upper, link.lower  # the routers at its two ends
         self._session.unplanned_loss.unplugged |= {a, b}
         links = {(f"{a}>{b}", f"{b}>{a}"): self._session.net.get(b).intf(link.device(b)).link}
         ends = (a, b) if b in self._graph.list_multicast_hops(a) else ()

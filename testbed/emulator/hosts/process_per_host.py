@@ -9,12 +9,13 @@ from testbed.emulator.hosts.shared_processes import SharedProcesses
 
 
 class ProcessPerHost(SharedProcesses):
-    """A `Fleet` with one process per node. Each process has the number of its node."""
+    """Manages the agents' processes (the `Fleet` interface), with one process per node. A process
+    is identified by the number of its node."""
 
     LEAD_S = 0.15
     LEAD_PER_NODE_S = 0.001
-    """The lead time between a start command and the start of its runs has a fixed part, and this
-    part for each node."""
+    """Agents need time between a start command and the start of its runs. This lead time includes
+    `LEAD_S`, plus `LEAD_PER_NODE_S` for each node."""
     LEAD_PER_RUN_AND_NODE_S = 0.0004
     """The CPU time to prepare one run at one node. The first run of a start command takes about 0.6
     ms, and each further one 0.2 ms."""
@@ -48,7 +49,7 @@ class ProcessPerHost(SharedProcesses):
 
     def reports(self) -> Iterator[dict[str, Any]]:
         for report in super().reports():
-            if report["is"] == "ready":
+            if report["is"] == "ready":  # the key "is" holds the type of an agent's report
                 self._pids[report["node"]] = report["pid"]
             yield report
 

@@ -1,6 +1,6 @@
 """Sets the TCP congestion control of all hosts, which otherwise use the machine's default.
 
-The sysctl of a namespace takes only the names in the machine's `tcp_allowed_congestion_control`.
+The sysctl of a namespace accepts only the names in the machine's `tcp_allowed_congestion_control`.
 Any other name becomes an attribute of each route, as with `ip route change ... congctl cubic`.
 Routes are only the fallback, because their attribute also overrides the algorithm that a program
 sets on its socket before it connects.
@@ -38,8 +38,8 @@ def set_algorithm(net: Network, graph: Graph, name: str, *, also_local: bool = F
 def set_on_local_routes(net: Network, name: str) -> None:
     for host in net.hosts:
         addresses = _LOOPBACK, rtnetlink.Address(host.IP())
-        with open_netlink_socket(host) as channel:
-            channel.ask([rtnetlink.local_route(address, name) for address in addresses])
+        with open_netlink_socket(host) as netlink:
+            netlink.ask([rtnetlink.local_route(address, name) for address in addresses])
 
 
 def set_on_routes(net: Network, graph: Graph, name: str) -> None:
@@ -47,29 +47,30 @@ def set_on_routes(net: Network, graph: Graph, name: str) -> None:
         gateways: dict[rtnetlink.Prefix, rtnetlink.Address | None] = {
             _DEFAULT_ROUTE: subnet.gateway
         }
-        if graph.lan == "switched":
+        if graph.lan == "switched":  # hosts of one subnet reach each other without the router
             gateways[subnet.prefix] = None
         for host in (net[each.name] for each in graph.hosts_of(subnet.name)):
             intf = host.defaultIntf()
-            with open_netlink_socket(host) as channel:
-                index = rtnetlink.get_link(channel, intf.name).index
+            with open_netlink_socket(host) as netlink:
+                index = rtnetlink.get_link(netlink, intf.name).index
                 routes = [
                     rtnetlink.route(prefix, via, index, intf.name, congestion_control=name)
                     for prefix, via in gateways.items()
                 ]
                 try:
-                    channel.ask(routes)
+                    netlink.ask(routes)
                 except NetlinkError as error:
                     if error.errno == EINVAL:
                         raise UsageError(_describe_unknown_algorithm(name)) from None
                     raise
-                actual = rtnetlink.congestion_control(channel, subnet.gateway)
+                actual = rtnetlink.congestion_control(netlink, subnet.gateway)
             if actual != name:
                 raise TestbedError(
                     f"{host}: requested congestion_control = {name}, but the kernel reports "
                     f"{actual!r}; does it support `ip route ... congctl`?"
                 )
-            intf.setup = (*intf.setup, *routes)  # the kernel forgets routes when a link goes down
+            # The kernel deletes routes when a link goes down. `setup` is reapplied afterwards.
+            intf.setup = (*intf.setup, *routes)
 
 
 def _describe_unknown_algorithm(name: str) -> str:

@@ -1,9 +1,9 @@
 """Starts, pauses and stops the programs of all hosts, and reports their state to the runner.
 
-Each node has a `NodeState`, a state machine for its starts, faults and exits. Its `incarnation` is
-the current process of its program, or None. A program is *up* once it has opened its ports or
-reported its start. It is *ready* once its setup commands have also finished and, if it reports
-members, it knows all other hosts.
+Each node has a `NodeState`, a state machine whose `apply` returns the previous phase. A node's
+`incarnation` is the current process of its program, or None. A program is *up* once it has opened
+its ports or reported its start. It is *ready* once its setup commands have also finished and, if it
+reports members, it knows all other hosts. In a report to the runner, the key "is" holds the type.
 """
 
 import os
@@ -77,7 +77,7 @@ class Lifecycle:
     # Starting
 
     def queue_start(self, node: HostProgram, namespace: int) -> None:
-        """Queues a program for its start in a network namespace, unless it is queued or runs."""
+        """Queues a program to start in a network namespace, unless it is queued or running."""
         if node.state.apply(Change.SPAWN) is node.state.phase:
             os.close(namespace)
         else:
@@ -192,7 +192,7 @@ class Lifecycle:
         ):
             return
         incarnation = node.incarnation
-        if not node.runs:
+        if not node.runs:  # the program has not yet started inside its sandbox
             self._loop.at(
                 monotonic_ns() + CHECK_INTERVAL_NS,
                 partial(self._run_helper, node, incarnation=incarnation),
@@ -219,7 +219,7 @@ class Lifecycle:
             os.kill(node.incarnation.pid, host_sandbox.END)
 
     def send_signal(self, node: HostProgram, number: int) -> None:
-        """Kills, pauses or continues a program, also one that still waits for its start."""
+        """Kills, pauses or resumes a program, even if it is still queued to start."""
         if number == signal.SIGKILL:
             self._kill(node)
             return
@@ -233,7 +233,8 @@ class Lifecycle:
         phase_before = node.state.apply(Change.KILL)
         if phase_before is Phase.QUEUED:
             os.close(node.state.namespace)
-        # `counts` is set if the program prints its own counters, which the results need.
+        # `needs_reset` marks a restart of all programs between runs. `counts` is set if the
+        # program prints its own counters, which the results need.
         if node.needs_reset and self._program.counts and node.incarnation is not None:
             self._ask_to_exit(node)  # it may print its counters only then
         elif node.incarnation is not None:

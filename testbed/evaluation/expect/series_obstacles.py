@@ -3,6 +3,9 @@
 Such a reason is an *obstacle*, and is returned as a `Flaw`. Its *remedy* is a `Change` to the
 settings or to the claim. A `Bound` is the parsed claim. The *horizon* is the time limit of a run,
 and a multicast is *stuck* if it reached no new host for a long time before that limit.
+A `Measure` wraps a metric with the rules for comparing it. Its `obstacle(row)` says why a row has
+no mean, and `applies(row)` whether the mean may be tested. A `bound.baseline` selects the cells to
+compare with, and is set only for a comparison.
 """
 
 import math
@@ -37,9 +40,10 @@ _DETAILS = (
     "time_limit_rounds",
     "round_s",
 )
+"""The keys of a claim's record that are copied into the verdict. They say what was measured, when,
+and over which hosts. "law" is the claimed growth rate."""
 _ROUND_COVERAGES = (0.999, 0.99, 0.95, 0.9, 0.8, 0.7, 0.6, 0.5)
-"""The fractions of the hosts, all round numbers, that a suggested weaker claim may require to be
-reached."""
+"""The fractions of the hosts that a suggested weaker claim may use, as in "time to reach 99%"."""
 _ONE_SIDED = (
     Mismatch.UNEQUAL_AVERAGING_PERIODS,
     Mismatch.TOTAL_AND_PARTIAL_COST,
@@ -58,7 +62,7 @@ class Evidence(NamedTuple):
     """The claim's record in the row, from `cell_evidence`. Its "blocks" are reasons that rule out
     any verdict, and its "doubts" are reasons that rule out only support."""
     where: str
-    """Tells the cell from the others, as in "with 64 hosts"."""
+    """A phrase that identifies the cell in messages, such as "with 64 hosts"."""
 
 
 def find_obstacles(cells: Sequence[Evidence]) -> Iterator[Flaw]:
@@ -132,6 +136,8 @@ def _check_early_end(
     cell: Evidence, bound: Bound, measure: compared_measures.Measure, rows: Sequence[Row]
 ) -> Iterator[Flaw]:
     row, entry, where = cell
+    # Some runs were stopped at the horizon. With `stalled_rounds`, they had already ceased to
+    # send and deliver payloads, so more time would not change them.
     is_stopped = figures.count_stopped_runs(row) and not (
         row.get("stalled_rounds") or _compares_misses(bound)
     )
@@ -143,10 +149,10 @@ def _check_early_end(
         )
     if omits_transmission_delay(bound.metric, row):
         yield IGNORED_RATES
-    is_cut = measure.is_lower_bound(row) or (
+    is_cut_short = measure.is_lower_bound(row) or (
         row.get("runs_cut_short") and measure.mixes_counting_periods(rows)
     )
-    if is_stopped or is_cut:
+    if is_stopped or is_cut_short:
         longest = max(each.get("last_stopped_after_rounds") or 0 for each in rows)
         longer = Change("Let them run longer", {"horizon_rounds": max(100, 4 * longest)})
         yield Flaw(f"runs {where} were cut short", remedy=longer)
@@ -155,21 +161,21 @@ def _check_early_end(
 def _check_missed_hosts(
     cell: Evidence, bound: Bound, measure: compared_measures.Measure, cells: Sequence[Evidence]
 ) -> Iterator[Flaw]:
-    row, where, shown = cell.row, cell.where, measure.shown
-    is_to_reach = traits(bound.metric).is_infinite_if_missed
-    # The topic says what the runs measure. `best` is None if that is only a load. `share` is the
-    # fraction of success, such as of the hosts reached.
-    has_coverage = shown.topic is not None and shown.topic.best is not None
-    has_low_coverage = has_coverage and shown.share(row) < 1 - EQUIVALENCE_MARGIN
-    if has_low_coverage and not (_compares_misses(bound) or is_to_reach):
-        if shown.topic is not figures.FAILURE_DETECTION:
+    row, where, main_metrics = cell.row, cell.where, measure.shown
+    is_time_to_reach = traits(bound.metric).is_infinite_if_missed
+    # `topic` is the subject of the runs, such as failure detection. Its `best` is None if they
+    # measure only load. `share` is the success rate, such as the fraction of the hosts reached.
+    has_coverage = main_metrics.topic is not None and main_metrics.topic.best is not None
+    has_low_coverage = has_coverage and main_metrics.share(row) < 1 - EQUIVALENCE_MARGIN
+    if has_low_coverage and not (_compares_misses(bound) or is_time_to_reach):
+        if main_metrics.topic is not figures.FAILURE_DETECTION:
             reason = (
                 f"runs {where} missed more than 10% of the hosts; let the hosts gossip for longer"
             )
             yield Flaw(reason, remedy=suggest_fewer_hosts(cells, bound))
         elif measure.kind == compared_measures.TIME:
             yield Flaw(f"runs {where} lack more than 10% of the failure reports")
-    if math.isinf(measure.value(row)) and is_to_reach:
+    if math.isinf(measure.value(row)) and is_time_to_reach:
         change = suggest_fewer_hosts(cells, bound)
         more = "" if change else ", and at the end of some runs most hosts lacked the multicast"
         yield Flaw(f"a run {where} missed a host{more}", remedy=change)
@@ -179,7 +185,7 @@ def _check_value(cell: Evidence, metric: str, measure: compared_measures.Measure
     row, where = cell.row, cell.where
     if metric not in row:
         yield Flaw(f"runs {where} have no {metric}")
-    # A finite time is that of the hosts that were reached.
+    # A time is usable even if hosts were missed, because it covers the hosts that were reached.
     if measure.obstacle(row) or not (
         measure.kind == compared_measures.TIME or measure.applies(row)
     ):
@@ -187,8 +193,9 @@ def _check_value(cell: Evidence, metric: str, measure: compared_measures.Measure
 
 
 def suggest_fewer_hosts(cells: Sequence[Evidence], bound: Bound) -> Change | None:
-    """Returns the change from a delivery time to the time to reach the highest round percentage of
-    hosts that every run reached. None for other metrics, and if that is less than half."""
+    """Suggests a weaker claim than one about a delivery time: the time to reach a fraction of the
+    hosts, the largest in `_ROUND_COVERAGES` that every run reached. Returns None for other metrics,
+    or if a run reached less than half of the hosts."""
     reached = min(cell.entry.get("min_coverage", 0) for cell in cells)
     hosts = next((each for each in _ROUND_COVERAGES if each <= round(reached, 9)), None)
     if not (

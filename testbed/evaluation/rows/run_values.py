@@ -28,6 +28,7 @@ def tabulate_runs_with_loads(tables: RunTables) -> pd.DataFrame:
     is_void = runs["voided"].astype(bool)
     figures = runs.columns.intersection([*_TOTALS, *metrics.names()])
     runs[figures] = runs[figures].mask(is_void, axis=0)
+    # If only some runs of a cell sent a multicast, clear the others' host counts and traffic.
     for _, valid in runs[~is_void].groupby("cell"):
         runs.loc[valid.index, figures] = outcomes.blank_runs_without_multicast(valid)[figures]
     return merge_parts(tables, runs).reset_index(drop=True)
@@ -57,10 +58,12 @@ def merge_parts(tables: RunTables, runs: pd.DataFrame) -> pd.DataFrame:
 def _merge_values(name: str, parts: pd.DataFrame) -> float:
     """Returns the value of a metric for a whole run, from its parts."""
     values = parts[name].astype(float)
+    # A cost, such as the packets sent, adds up over the parts unless it is a fraction.
     is_count = display(name).cost and not traits(name).is_share
     if is_count or name in (*_TOTALS, "run_rounds", "window_rounds"):
         return float(values.sum(skipna=False))
-    if traits(name).kind == "peak" or values.nunique() == 1:  # a mean would have rounding errors
+    # A peak is the largest of the parts. Equal values skip the mean, to avoid rounding errors.
+    if traits(name).kind == "peak" or values.nunique() == 1:
         return float(values.max())
     # Weight each part by the number of rounds that it measured.
     rounds = parts["window_rounds"]

@@ -12,8 +12,8 @@ from testbed.verdicts.verdict import BOUND, Verdict
 
 def evaluate_built_in_claims(tables: RunTables) -> list[Verdict]:
     """Tests the experiment's claims on the originally planned runs. Runs that were added later are
-    excluded, because these tests need a fixed sample size. A verdict without runs is kept only if
-    it names an assumption that the runs violate."""
+    excluded, because these tests need a fixed sample size. A verdict that is based on no runs is
+    dropped, unless it reports that the experiment violates an assumption of the claim."""
     claim_ids = tables.manifest["experiment"].get("claims", [])
     usable_tables = select_planned_runs(tables) if claim_ids else tables
     # If a script mainly measured loads, use only its saturated runs, in which all hosts gossip.

@@ -37,6 +37,7 @@ def _name_place(directions: Collection[Direction], layout: Layout) -> str:
     graph, selected = layout.graph, {*directions}
     links = {frozenset(direction) for direction in selected}
     if len(selected) == 2 * len(links):  # each link in both directions
+        # A link's `upper` and `lower` are the names of the routers at its two ends.
         for level, names in group_links_by_level(graph).items():
             if links == {frozenset((k.upper, k.lower)) for k in map(graph.link_named, names)}:
                 return f"on level {level}"

@@ -5,6 +5,8 @@ protocols. A *measure* is a metric that has a column in the results table, and `
 measure of how many hosts were reached. An `effect` is the change of one measure in one comparison.
 Its `shape` is a growth rate or the position of a peak or dip, or else the reason why there is no
 test. Its `part` names the range of the setting that it covers, if that is not the whole range.
+Its `shown` lists the cells whose means are printed, and its `verdict` is the result in one word,
+such as "higher". A table's `main_lines` are the comparisons that the summary prints.
 """
 
 import math
@@ -38,6 +40,7 @@ def describe_axes(tables: Sequence[Table]) -> str:
     """Returns a title that names the varied settings: `the effects of the loss and the
     protocol`."""
     nouns = {"nodes": "network size", "loss_ratio": "packet loss", BY_PROTOCOL: "the protocol"}
+    # `paired_settings` are those in which two compared cells differ, usually the protocol.
     axes = dict.fromkeys(
         axis
         for table in tables
@@ -130,11 +133,13 @@ def describe_comparison(line: CellComparison) -> str:
         if amounts:
             verb = {HIGHER: "rose from", LOWER: "fell from"}.get(effect.verdict, "went from")
             verb = "went from" if effect.part else verb
-            is_static = line.axis == BY_PROTOCOL or effect.is_constant
-            verb = "was" if is_static else verb
+            has_no_trend = line.axis == BY_PROTOCOL or effect.is_constant
+            verb = "was" if has_no_trend else verb
             change = format_entry(line, effect)[1]
-            is_stated = not is_static and change in (HIGHER, LOWER)
-            clauses.append(f"{noun} {verb} {amounts}" + ("" if is_stated else f" ({change})"))
+            verb_states_change = not has_no_trend and change in (HIGHER, LOWER)
+            clauses.append(
+                f"{noun} {verb} {amounts}" + ("" if verb_states_change else f" ({change})")
+            )
     return f"{line.name} {line.heading}: {join_clauses(clauses) or 'nothing can be compared'}"
 
 
@@ -172,6 +177,7 @@ def list_records(line: CellComparison) -> Iterator[dict[str, Any]]:
             # For a cost that is not a total, this says when the count ended.
             "counted": figure.counted([cell.row for cell in cells]),
             "cells": [cell.row.get("cell") for cell in cells],
+            # In a sweep, a trial is one of the experiments that it ran.
             "trials": [cell.row["trial"] for cell in cells if "trial" in cell.row],
             **{key: value if math.isfinite(value) else None for key, value in numbers.items()},
             "level": effect.level,

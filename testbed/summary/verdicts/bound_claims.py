@@ -105,7 +105,8 @@ def _attach_verdicts(cells: Sequence[CellVerdict], stored: Sequence[Verdict]) ->
     for verdict in stored:
         for detail in verdict.details or [{}]:
             by_number.setdefault(detail.get("cell"), []).append(verdict)
-    names_cells = all(verdict.details for verdict in stored)  # the oldest stored verdicts do not
+    # Verdicts from the earliest versions do not record their cells.
+    verdicts_name_cells = all(verdict.details for verdict in stored)
     attached = []
     for cell in cells:
         if unassigned := by_number.get(cell.row.get("cell", -1) if cell.row else -1):
@@ -113,9 +114,10 @@ def _attach_verdicts(cells: Sequence[CellVerdict], stored: Sequence[Verdict]) ->
             cell = cell._replace(verdict=verdict)
             if verdict.verdict != cell.entry["verdict"]:  # an older version decided differently
                 cell = cell._replace(entry={"verdict": verdict.verdict}, row=None)
-        if cell.verdict or names_cells:
+        if cell.verdict or verdicts_name_cells:
             attached.append(cell)
     for verdict in (each for unassigned in by_number.values() for each in unassigned):
+        # Name it by its series (the label of its group of cells), or else by its conditions.
         series = verdict.details[0].get("series") if verdict.details else None
         name = series or wording.name_part(verdict, stored, title="").strip(" ()")
         name = name or verdict.conditions.get("protocol", "")

@@ -4,7 +4,7 @@ decided it, and what to do next.
 A claim consists of *parts*, and each `row` is the verdict on one part under one set of conditions.
 The `required_parts` are those that the claim's main statement requires. A standing's
 `deciding_verdicts` determine its result. Of these, `held` are the ones that hold, and `failed` are
-refuted or open (inconclusive).
+refuted or open (inconclusive). `missing` lists the required parts that were not tested.
 
 `own` is the name of a user's protocol that was tested in place of the lecture's. A verdict's
 `shown` is a sentence on what the runs showed. A verdict is `blocked` if its runs allow no
@@ -60,10 +60,10 @@ def format_title(standing: Standing) -> str:
         return standing.claim.title + (f" ({reliability_note})" if reliability_note else "")
     main = wording.select_emulated(growth) or growth
     simulated = [row for row in growth if row not in main]
-    further = f"; simulated: {_format_size_ranges(simulated)}" if simulated else ""
+    suffix = f"; simulated: {_format_size_ranges(simulated)}" if simulated else ""
     if reliability_note:
-        further += f"; {reliability_note}"
-    return f"{standing.claim.title} ({_format_size_ranges(main)} hosts{further})"
+        suffix += f"; {reliability_note}"
+    return f"{standing.claim.title} ({_format_size_ranges(main)} hosts{suffix})"
 
 
 def describe_reach_limit(standing: Standing) -> str:
@@ -77,7 +77,7 @@ def describe_reach_limit(standing: Standing) -> str:
 
 
 def _format_size_ranges(rows: Sequence[Verdict]) -> str:
-    """Returns the range of sizes that all these verdicts cover, or each range if there is none."""
+    """Returns the range of sizes common to these verdicts, or each range if they do not overlap."""
     sizes = [row.conditions["sizes"] for row in rows]
     smallest, largest = max(map(min, sizes)), min(map(max, sizes))
     if smallest < largest:
@@ -211,6 +211,7 @@ def suggest_remedy(standing: Standing, *, of_validation: bool = True) -> str:
             )
         if text := row.remedy or _suggest_more_sizes(standing, row, as_option=of_validation):
             return text
+    # More runs cannot help if a sanity check of the testbed has failed.
     if standing.fails_a_check or any(row.blocked for row in standing.rows):
         return ""
     return _suggest_more_runs(failed, as_option=of_validation)
@@ -264,6 +265,8 @@ def _join_figure_and_reasons(row: Verdict, reasons: Sequence[str]) -> str:
 
 
 def _suggest_more_runs(rows: Sequence[Verdict], *, as_option: bool) -> str:
+    """Returns advice to add runs. A verdict's `needs` has the settings that would decide it, such
+    as {"repeats": 80}. With `as_option`, they are formatted as the user types them."""
     needs: dict[str, int] = {}
     for row in rows:
         for setting, value in row.needs.items():

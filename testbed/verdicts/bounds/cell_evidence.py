@@ -55,6 +55,7 @@ def list_entries(
     if not bounds:
         return
     runs = metrics.per_run(tables)
+    # Add the columns with each run's conditions, which `ComparableRuns` needs.
     runs = arm_rows(runs[runs["cell"] == cell], tables, 0)
     timer_rounds = reliability.count_timer_rounds(conditions, runs)
     round_s = float(runs["round_s"].max())
@@ -72,8 +73,10 @@ def list_entries(
             "law": bound.grows,
             # For a metric such as `rounds_to_reach`, the fraction of the hosts to reach.
             "hosts": bound.hosts,
+            # The source of the data, such as emulation or simulation.
             "evidence": tables.evidence,
             "clock": host_clock.name_cell_clocks([conditions]),
+            # Whether this is a rate measured while a single multicast was spreading.
             "during_spread": is_rate and kind == "dissemination",
             # A protocol's timer whose period is so long that it never fired in these runs.
             "unfired_timer": next((flaw.timer for flaw in flaws if flaw.timer), ""),
@@ -85,6 +88,7 @@ def list_entries(
         if obstacle:
             entry["change"] = remedies.serialize_change(obstacle.remedy)
         if bound.baseline:
+            # The settings in which this cell differs from the baseline of the comparison.
             entry["differs_in"] = cell_choice.list_unmet_settings(bound.baseline, conditions)
         if metric_kind == "time" and forwards_at_once and _has_instant_hops(conditions):
             entry["blocks"].append(_INSTANT_HOPS)

@@ -1,8 +1,9 @@
 """Tests whether a large enough fraction of a cell's runs meet a limit.
 
 Each run either meets the limit or violates it, so the test is the exact binomial test. A run whose
-outcome is unknown, for example because it ended too early, counts against the verdict. A run that
-has no value of the metric for another reason is excluded, and a note counts it.
+outcome is unknown, for example because it ended too early, counts as a violation when confirming
+the claim, and as a success when refuting it. A run that has no value of the metric for another
+reason is excluded, and a note gives the number of such runs.
 
 A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
 `bound.is_met_by(x)` says whether x meets them. `bound.share` is the fraction of the runs that must
@@ -50,11 +51,12 @@ class _Runs:
     known_values: list[float]
     """The values for which it is certain whether they meet the limit."""
     uncertain: pd.DataFrame
-    """The other runs with a value. They ended too early, or are counted in the next two fields."""
+    """The other runs with a value. They ended too early, or are in `lateness_s` or `too_fast`."""
     lateness_s: pd.Series[float]
-    """The delay that the testbed added, for each run that it may have moved across the limit."""
+    """The testbed's own delay, for each run whose value it may have moved across the limit."""
     too_fast: int = 0
-    """The number of runs that might cross the limit if virtual time applied the links' rates."""
+    """The number of runs whose value might cross the limit if the links' bandwidth limits, which
+    virtual time ignores, had been applied."""
     unfinished: int = 0
     """The number of runs that have no value because they missed a host."""
     abandoned: int = 0

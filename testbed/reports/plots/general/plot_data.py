@@ -74,7 +74,7 @@ class PlotData:
     """Returns the mean that theory predicts; None if no predictions are drawn."""
     goal: Goal | None = None
     omitted_label_count: int = 0
-    """The number of labels such as "59 of 60" (finished runs) for which there was no room."""
+    """The number of point labels, such as "59 of 60" (finished runs), that did not fit."""
     axis_notes: dict[str, None] = field(default_factory=dict)
     """Sentences for the footnote about the user's scales and axis labels, as an ordered set."""
     has_long_claims: bool = field(default=False, init=False)
@@ -93,6 +93,7 @@ class PlotData:
         metrics_and_cells = (
             (name, cell) for name in self.layout.y for cell in self.select_cells_showing(name)
         )
+        # If `cell.subnet` is set, the point covers only that subnet, and gets no prediction.
         return {
             (name, cell): points.make_point(cell, name, None if cell.subnet else predict)
             for name, cell in metrics_and_cells
@@ -106,6 +107,7 @@ class PlotData:
         panels, there is only one group, and the axis label states the difference."""
         if self.layout.view.panels or self.layout.kind == "trade_off":
             return {name: {"": self.select_cells_showing(name)} for name in self.layout.y}
+        # With `_shares_cost_panel`, total and partial costs stay in one panel.
         split = partial(
             comparable_parts.split_cells, shares_cost_panel=self.layout.view._shares_cost_panel
         )
@@ -127,6 +129,7 @@ class PlotData:
     @cached_property
     def styles(self) -> Mapping[PlotCell, marks.Style]:
         hue_settings = self.layout.hue or ("protocol",)
+        # `has_curves` means that a trade-off plot joins the points of each series.
         has_lines = self.layout.kind == "lines" or self.layout.has_curves
         styles = marks.choose_styles(self.cells, hue_settings, has_lines)
         for name in self.layout.shade:
