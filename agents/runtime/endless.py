@@ -22,8 +22,8 @@ duplicates."""
 
 
 def max_events(nodes: int) -> int:
-    """Returns the maximum number of events at one instant of a simulated run. It counts 1,000 more
-    nodes than there are, so that the limit is not too tight for a small group."""
+    """Returns the maximum number of events at one instant of a simulated run. It adds 1,000 to
+    the node count, so that the limit is not too tight for a small network."""
     return EVENTS_PER_NODE * (nodes + 1000)
 
 

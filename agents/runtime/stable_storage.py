@@ -4,7 +4,7 @@
 
 A line has the run, the key, the value in hexadecimal and a checksum, which older files lack. If a
 process is killed while it writes, the last line may be incomplete. That value does not count as
-stored, and the actions after its `Store` were not done either, so the next start cuts the line off.
+stored, and the protocol's later actions were not carried out, so the next start removes the line.
 Any other damage is an error: a node that started without one of its values could violate its
 protocol's guarantees.
 """
@@ -45,8 +45,8 @@ class StableStorage:
         self._path = path
         self._fd = -1
         self._cached_values: dict[int, dict[str, bytes]] | None = None
-        """The latest values by run. They are read once for all runs: a node that restarts during
-        ten runs would otherwise not read its socket for a second."""
+        """The latest values by run. The file is read once for all runs. Reading it for each of
+        ten concurrent runs would keep a restarted node from reading its socket for a second."""
         self.torn_bytes = 0
         """The length of the incomplete last line (a torn write) that was cut off; 0 if there was
         none."""

@@ -1,7 +1,7 @@
 """Writes a datagram's *ticket*: the random number that decides its loss and delay in virtual time.
 
-With `clock = "skip"`, the ticket replaces the field `sent_ns` of the envelope (`agents.wire`), so
-the datagram keeps its size.
+With `clock = "skip"`, the ticket replaces the field `sent_ns` of the envelope, so the datagram
+keeps its size. The envelope is the testbed's header up to its checksum; see `agents.wire`.
 """
 
 from __future__ import annotations

@@ -21,7 +21,7 @@ sample."""
 
 _RETRY_S = 0.001
 """The delay until the next sample if a hung call is inside the driver's code, which must not be
-interrupted. A protocol that sends without end is there most of the time."""
+interrupted. A protocol that sends in an endless loop spends most of its time in that code."""
 
 
 class Hung(BaseException):
@@ -45,16 +45,16 @@ class Watchdog:
         signal.setitimer(signal.ITIMER_REAL, SAMPLE_INTERVAL_S, SAMPLE_INTERVAL_S)
 
     def _sample_stack(self, _: int, frame: FrameType | None) -> None:
-        inner = None
+        callee_frame = None
         while frame is not None and frame.f_code is not self._watched_code:
-            inner, frame = frame, frame.f_back
+            callee_frame, frame = frame, frame.f_back
         if frame is None or frame is not self._last_call_frame:
             self._last_call_frame, self._samples_in_call = frame, 0
             return
         self._samples_in_call += 1
         if self._samples_in_call < MAX_SAMPLES:
             return
-        if inner is not None and inner.f_code in self._driver_code:
+        if callee_frame is not None and callee_frame.f_code in self._driver_code:
             signal.setitimer(signal.ITIMER_REAL, _RETRY_S, SAMPLE_INTERVAL_S)
         else:
             self._last_call_frame = None

@@ -120,10 +120,11 @@ def collect_axes(document: Document, kind: str, name: str) -> dict[str, list[Any
         # Drop the values that are meant for the experiment's other topologies.
         values = topology_axes.drop_foreign_values(document, name, values)
     declared = {info.name: info for info in experiment_file.describe_options(kind, name, values)}
-    # `typed_core` has the router names that the user gave as `core`, without impairments. A
-    # topology accepts impairments in `core` only if it also has the parameter `core_up`.
+    # The parameter `core` may name the core routers, and may give impairments for their links. Only
+    # topologies that have the parameter `core_up` accept impairments there. The others get just the
+    # router names that the user typed (`typed_core`).
     if kind == "topology" and document.typed_core and "core_up" not in declared:
-        values["core"] = document.typed_core  # this topology's `core` accepts no impairments
+        values["core"] = document.typed_core
     axes = {
         key: _make_axis(declared[key], value) for key, value in values.items() if key in declared
     }
@@ -134,6 +135,7 @@ def collect_axes(document: Document, kind: str, name: str) -> dict[str, list[Any
         axes["core"] = _resolve_cores(name, declared, axes)
     if kind == "protocol":
         return axes
+    # A user may not expect that `branches=2,3,2` makes three networks instead of one.
     topology_axes.warn_of_listed_branches(name, axes)
     topology_axes.warn_of_divided_lists(name, axes)
     return topology_axes.merge_field_axes(name, axes, MAX_CELLS)
@@ -148,8 +150,8 @@ def _resolve_cores(
     be built with that core, each router is the core of a separate cell.
     """
     routers, joint_core = axes["core"], ",".join(axes["core"])
-    has_common_parameters = "core_up" in parameter_names  # `@topology` adds this parameter
-    if has_common_parameters or len(routers) == 1:
+    uses_topology_decorator = "core_up" in parameter_names  # `@topology` adds this parameter
+    if uses_topology_decorator or len(routers) == 1:
         return [joint_core]
     # Only Mininet topologies have the parameter `loops`. In others, `core` may mean anything.
     if "loops" not in parameter_names:

@@ -37,7 +37,7 @@ class Layout(NamedTuple):
     agent_graph: Graph | None = None
     """The graph that defines the agents' node numbers, subnets and groups, if it is not `graph`."""
     subnet_by_address: dict[str, str] | None = None
-    """The subnet of each host in `graph`. None if the network was built from `graph`."""
+    """Maps each host's IP address to its subnet. None if the network was built from `graph`."""
 
     def renumber_hosts(self, agent_graph: Graph) -> Layout:
         """Returns this layout with the node numbers of `agent_graph`, which must have the same host
@@ -124,8 +124,8 @@ def _list_nodes_below(graph: Graph, router: str) -> list[int]:
 
 def read_layout(net: Network, hosts: list[Any], core: Any, levels: Collection[int] = ()) -> Layout:
     """Returns the subnets, routers and core of a running network. `hosts` are the nodes that do not
-    forward packets. The graph keeps the links of the given `levels`, so that their loss can be set.
-    Raises `UsageError` or `GraphError`."""
+    forward packets. `levels` are the hierarchy levels whose links must stay in the graph, so that
+    their loss can be set. Raises `UsageError` or `GraphError`."""
     if net.graph is not None:
         graph = net.graph
         if changed := {host.name for host in hosts} ^ {host.name for host in graph.hosts}:
@@ -136,7 +136,8 @@ def read_layout(net: Network, hosts: list[Any], core: Any, levels: Collection[in
         graph = apply_core(graph, parse_core_names(core))
         ordered_hosts = [net[host.name] for host in graph.hosts]
         return Layout(graph, ordered_hosts, [str(host.address) for host in graph.hosts])
-    # Mininet allows host names that a graph would reject, so the hosts get aliases.
+    # The network has no graph, so derive one from its nodes and links. Mininet allows host names
+    # that a graph would reject, so the hosts get aliases.
     aliases = {f"h.{index}": host for index, host in enumerate(hosts)}
     wiring = _read_wiring(net, aliases)
     graph = wiring_graph.convert(wiring, "live", core, spanning_tree=False, levels=levels).graph
@@ -152,12 +153,12 @@ def read_layout(net: Network, hosts: list[Any], core: Any, levels: Collection[in
             "packets cannot be counted at a router or switch; begin its name with a letter"
         )
     routers = [net[router.name] for router in graph.routers if router.name in net]
-    sides = {
+    interface_targets = {
         router.name: _map_interface_sides(net, graph, router, ordered_hosts) for router in routers
     }
     addresses = [*map(_read_address, ordered_hosts)]
     subnets = {address: host.subnet for address, host in zip(addresses, graph.hosts, strict=True)}
-    return Layout(graph, ordered_hosts, addresses, sides, subnet_by_address=subnets)
+    return Layout(graph, ordered_hosts, addresses, interface_targets, subnet_by_address=subnets)
 
 
 def _read_wiring(net: Network, aliases: dict[str, Any]) -> Wiring:
@@ -175,7 +176,8 @@ def _read_wiring(net: Network, aliases: dict[str, Any]) -> Wiring:
 
 
 def select_routers(net: Network, forwarding: Collection[str]) -> set[str]:
-    """Returns the names of the forwarding nodes that join networks. The others are hosts."""
+    """Returns which of the nodes with IP forwarding (`forwarding`) are routers, because they join
+    networks. The others count as hosts."""
     kinds = dict.fromkeys(net, "host") | dict.fromkeys(forwarding, "router")
     kinds |= {switch.name: "switch" for switch in net.switches}
     links = {intf.link for node in net.values() for intf in node.intfList() if intf.link}

@@ -1,9 +1,11 @@
 """Rejects what a script cannot do in virtual time (`testbed.Network(..., clock="skip")`).
 
 The kernel only drops packets. The agents' process applies the delays of the network's graph, so
-other traffic meets no delay, and the delays cannot change. Rates and queue limits are not applied,
-so the gossip must stay well below them. The features that experiments reject in this mode
-are listed in `testbed.experiment.plan.virtual_time`.
+other traffic is not delayed, and the delays cannot change. Rates and queue limits are not applied,
+so the gossip must stay well below them.
+
+The `find_*_need` functions name a feature that needs real time, or return "" if there is none. An
+`order` is the command that starts a protocol on the agents.
 """
 
 lazy from dataclasses import replace
@@ -69,7 +71,8 @@ def check_new_impairment(name: str, before: Impairment, after: Impairment) -> No
 
 
 class GossipChecks:
-    """Tells the monitor why a gossip cannot continue in virtual time."""
+    """Checks whether a running protocol can continue in virtual time, as the script changes the
+    network and the agents send packets."""
 
     def __init__(self, order: StartCommand, links: LinkImpairments, graph: Graph) -> None:
         """`graph` has the node numbers that the agents use."""
@@ -77,7 +80,8 @@ class GossipChecks:
         self.has_limits = links.clock == "skip" and virtual_time.has_link_limits(graph)
         """Whether the links have rate or queue limits that the clock ignores."""
         self._recent: list[collector.Piece] = []
-        """The records of the rounds whose traffic may still grow."""
+        """Chunks of the agents' trace records. Each check for overload discards the records from
+        before the previous half round."""
 
     def explain_change(self, change: Change) -> str:
         """Returns why a change of the network needs real time; empty if it does not."""
@@ -94,8 +98,8 @@ class GossipChecks:
         experiment applies afterwards; otherwise ""."""
         records, hosts, _ = collector.join_trace_chunks(self._recent)
         round_s = self._order.round_s
-        half_ns = 1e9 * round_s / 2
-        is_recent = records["time_ns"] // half_ns >= now_ns // half_ns - 1
+        half_round_ns = 1e9 * round_s / 2
+        is_recent = records["time_ns"] // half_round_ns >= now_ns // half_round_ns - 1
         self._recent = [(records[is_recent], hosts[is_recent], 0)]
         is_send = records["event"] == Event.send
         if not is_send.any():
@@ -104,9 +108,11 @@ class GossipChecks:
         sent["run"] = 1  # all runs share the links
         events = collector.make_events(sent, hosts[is_send], pd.Series({1: 0}))
         sends = link_utilization.tabulate_sends(events, round_s)
-        use = link_utilization.compute_use(sends, round_s, self._graph)
-        lack = assumptions.describe_lack_of_capacity(use)
-        return lack and f'clock="skip" ignores rate and queue limits, but {lack}; use clock="real"'
+        utilization = link_utilization.compute_use(sends, round_s, self._graph)
+        problem = assumptions.describe_lack_of_capacity(utilization)
+        return problem and (
+            f'clock="skip" ignores rate and queue limits, but {problem}; use clock="real"'
+        )
 
 
 def explain_other_traffic(graph: Graph) -> str:

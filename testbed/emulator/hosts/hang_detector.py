@@ -3,7 +3,7 @@
 Agents that a fault has paused are ignored. The process of a hung agent must be killed, so that a
 new one can replace it. Each process confirms the end of each run. If it dies, the runs that it has
 not confirmed are void, even if they seemed to be over. Processes are identified by their number in
-the fleet.
+the `Fleet`, which is the set of processes that run one network's agents.
 """
 
 from collections.abc import Callable, Collection, Iterable
@@ -37,8 +37,8 @@ SKIP = -1
 
 
 class StoppedProcess(NamedTuple):
-    """A process that is stopped: since when, and its line in /proc/PID/stat and its count of socket
-    overflows at that time."""
+    """When a process was found stopped, with its line in /proc/PID/stat at that time, and the
+    number of datagrams that its full sockets had dropped by then."""
 
     since_s: float
     stat: str
@@ -46,7 +46,7 @@ class StoppedProcess(NamedTuple):
 
 
 class HangDetector:
-    """Tracks the confirmations that a session's processes have yet to send, and finds hung
+    """Tracks the confirmations that the agents' processes have yet to send, and finds hung
     processes."""
 
     def __init__(self, overflows: Callable[[int], int]) -> None:

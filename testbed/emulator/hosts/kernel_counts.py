@@ -76,10 +76,11 @@ def read(
     """Returns the current counts of a whole network. They are consistent once traffic has stopped.
 
     `fault_drops` has the datagrams that the rules of faults have dropped, and `multicast` the
-    copies that routers have made. `looped` has the datagrams that each host sent to itself. It is
-    None for agents, because then the device `lo` carries nothing else.
+    copies that routers have made. `looped` has the datagrams that each host sent to itself. If it
+    is None, the counter of the device `lo` is used, which is exact when only agents run.
     """
     fault_drops = fault_drops or FaultDrops()
+    # The counts of the impairments, by router and port. "PORT in" is the port's inbound direction.
     shaped = shaping.counted()
     routers, hosts = {}, {}
     with namespaces.restore_netns():
@@ -203,6 +204,7 @@ def host_counts(
         lost=_convert_to_loss(downlink_counts),
         lost_up=_convert_to_loss(uplink_counts),
         cut=fault_drops,
+        # "up" is the direction from the host to its router, and "down" is the reverse.
         dropped_up=host_end.send_dropped + router_end.receive_dropped + not_sent,
         dropped_down=router_end.send_dropped + host_end.receive_dropped + ip["InDiscards"],
         unread=own.waiting_bytes // MIN_DATAGRAM_MEMORY_BYTES,
@@ -233,7 +235,7 @@ def _collect_router_counts(
     own = routers[name]
     names = device_names(graph, name)
     forwarded: dict[tuple[str, str], int] = {}
-    datagrams, others = counters.datagrams(name)
+    datagrams, other_packets = counters.datagrams(name)
     for count in datagrams:
         ports = count.input, count.output
         forwarded[ports] = forwarded.get(ports, 0) + count.packets
@@ -241,7 +243,7 @@ def _collect_router_counts(
         forwarded,
         {names.get(device, device): packets for device, packets in fault_drops.items()},
         sum(own.snmp["Ip"][each] for each in _IP_DROP_COUNTERS) + own.snmp["IpExt"]["InNoRoutes"],
-        others,
+        other_packets,
         {
             link.device(name): PortCounts(
                 _convert_to_loss(shaped.get((name, link.device(name)))),
@@ -255,19 +257,18 @@ def _collect_router_counts(
 
 
 def _convert_to_loss(shaped: ShapingCounts | None) -> Loss:
-    """Converts a port's traffic-shaping counts to a `Loss`, which explains each field. `doubtful`
-    and `emptied` are upper limits for packets that the backend cannot count, and "stranded" packets
-    were in a link's queue when it went down."""
+    """Converts a port's traffic-shaping counts to a `Loss`; None means an unshaped port."""
     if shaped is None:
         return Loss()
     return Loss(
         shaped.dropped_udp,
         shaped.dropped,
-        shaped.full_udp,
-        shaped.copies_udp,
-        shaped.stranded_udp,
-        shaped.doubtful,
-        shaped.emptied,
+        shaped.full_udp,  # dropped because the queue was full
+        shaped.copies_udp,  # duplicates that the link made
+        shaped.stranded_udp,  # lost from the queue when the link went down
+        # Upper limits, for a backend that cannot count these packets:
+        shaped.doubtful,  # possibly duplicated or corrupted
+        shaped.emptied,  # possibly lost from the queue when the link went down
     )
 
 

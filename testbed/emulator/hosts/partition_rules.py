@@ -16,12 +16,13 @@ _TABLE = "testbed_partitions"
 
 
 class PartitionRules:
-    """Offers the methods of `FaultRules` for partitions. The constructor's lists describe the
-    hosts, indexed by node."""
+    """Adds partitions and switches them on and off, with the same interface as `FaultRules`. The
+    constructor's lists describe the hosts, indexed by node."""
 
     def __init__(self, names: Sequence[str], namespaces: Sequence[int], addresses: Sequence[str]):
         self._namespaces, self._addresses = namespaces, addresses
         with ExitStack() as stack:
+            # A `SetSwitch` turns a rule on or off by changing an nftables set that it matches.
             switches = map(SetSwitch, namespaces, names)
             self._switches = [stack.enter_context(closing(switch)) for switch in switches]
             self.close = stack.pop_all().close
@@ -51,8 +52,8 @@ class PartitionRules:
     def switch(self, fault: int, on: bool) -> None:
         """Switches a partition on or off at every host."""
         for switch in self._switches:
-            # Send the request to all hosts before waiting for any reply, so that they switch
-            # together.
+            # The rule matches while its set contains IPv4. Send the request to all hosts before
+            # waiting for any reply, so that they switch together.
             switch.ask("ip", _TABLE, f"on_{fault}", [ETHER_TYPE_IPV4], on)
         for switch in self._switches:
             switch.answer()

@@ -38,6 +38,7 @@ class PathDelays:
 
     def __init__(self, graph: Graph) -> None:
         self._graph = graph
+        # In a link's name, ">" means "away from": "h1>" leaves h1, and "r1>r2" goes from r1 to r2.
         self._uplinks = [_join_links([(f"{host.name}>", host.send)]) for host in graph.hosts]
         self._downlinks = [_join_links([(host.name, host.receive)]) for host in graph.hosts]
         self._subnets = [host.subnet for host in graph.hosts]

@@ -6,6 +6,9 @@ too. Besides the fields of `Row`, a row has an `Entry` under the name of each me
 its cell. A user's setting could have the same name as a field, so swept settings are stored
 separately, in `_point`. Only `flatten` merges them with the fields, for the output that users
 read.
+
+*Costs* are the packets and bytes that a multicast caused. They are totals if they were counted
+until the protocol stopped sending.
 """
 
 from collections.abc import Collection, Mapping
@@ -31,8 +34,8 @@ class Entry(TypedDict, total=False):
     draws: int
     """The number of independent samples, if runs shared their random faults."""
     student_half_width: float
-    """Half the width of Student's t interval, for tests of differences. It is present only if the
-    module `intervals` has replaced that interval."""
+    """Half the width of Student's t interval, for tests of differences. It is present only if
+    `low` and `high` come from another method."""
     binomial_trials: int
     """The number of trials of a binomial interval, or 0 for another kind of interval. It is present
     together with `student_half_width`."""
@@ -44,6 +47,7 @@ class Row(TypedDict, total=False):
     # What ran
     cell: int
     trial: int
+    """In a sweep, which repetition of the experiment this is. Each has its own seed."""
     protocol: str
     topology: str
     nodes: int
@@ -52,11 +56,13 @@ class Row(TypedDict, total=False):
     timing: str | None
     fan_out: int | None
     replacement: bool | None
+    """Whether a round's targets are drawn with replacement."""
     retention: str | None
     """The rule for when a host stops sending a rumor."""
     sources: str
     messages: int
     interval_s: float
+    """The time between two multicasts of a stream."""
     options: dict[str, Any]
     parameters: dict[str, Any]
     settings: dict[str, Any]
@@ -87,6 +93,7 @@ class Row(TypedDict, total=False):
     """The number of runs in which a fault began too late to have an effect. The keys are how late
     it was, such as "after_end", and then the kind of fault."""
     has_endless_churn: bool
+    """Whether hosts keep failing and restarting until the run ends."""
 
     # How the runs ended
     runs: int
@@ -123,14 +130,15 @@ class Row(TypedDict, total=False):
     busiest_router: str
     busiest_link: str
     busiest_is_switch: bool
+    """Whether `busiest_router` is in fact a switch."""
     busier_than_core: str
     """The router or ring that carried clearly more packets than an automatically chosen core."""
     crossings_are_core_load: bool
     """Whether the core's counters match the packets that hosts sent to other subnets."""
 
-    # What limits the figures
+    # Limitations of the measurements
     cost_until: str
-    """Until when the costs were counted; "" if they are totals."""
+    """The event at which the counting of costs ended; "" if they are totals."""
     ends_at_last_delivery: bool
     measured_rounds: list[int]
     """The lengths of the shortest and the longest saturated run, in which all hosts gossip."""
@@ -141,9 +149,10 @@ class Row(TypedDict, total=False):
     late_by_polling: dict[str, float]
     """By metric, the mean delay that polling an external program has added."""
     ask_s: float
-    """The polling interval."""
+    """The interval at which the testbed polls an external program for its deliveries."""
     omitted_delay: dict[str, float]
-    """By how much each time may be too short, because virtual time ignores the links' rates."""
+    """By metric, how much a measured time may be too short, because virtual time ignores the links'
+    rates."""
     receive_p99_s: float
     """The 99th percentile of the agents' delay in handling a packet, averaged over the runs."""
 
@@ -160,7 +169,8 @@ class Row(TypedDict, total=False):
     has_shared_loss: bool
     """Whether packets are lost before the last link to a host. It is only present if true."""
     reach_shares: dict[str, float]
-    """The fraction of hosts for `rounds_to_reach` and `seconds_to_reach`, if a claim names one."""
+    """For the metrics `rounds_to_reach` and `seconds_to_reach`, the fraction of the hosts that must
+    be reached, if a claim specifies one."""
     abandoned_runs: int
     """The number of runs that are void because a script saved them while they were still
     spreading."""
@@ -170,15 +180,16 @@ class Row(TypedDict, total=False):
     """An entry for each growth rate that the user claims."""
     comparisons: list[dict[str, Any]]
     looks: dict[str, list[list[Any]]]
-    """For each comparison, by its name, the tests at fixed numbers of runs, as the fields of a
-    `Look`. The name "" has the single test of the planned runs. It is present only if runs may be
-    added, or were."""
+    """The interim analyses ("looks") of a sequential test, by the name of the comparison. Each is a
+    list of the fields of a `Look`, such as its number of runs and its significance level. The key
+    "" has the single test of the planned runs. Present only if runs were or may be added."""
     first_runs: dict[str, dict[str, Any]]
-    """For each smaller number of runs at which a claim tests a mean, the fields that are `changed`
-    or `missing` in the row of those runs."""
+    """What this row was at each interim analysis, by the number of runs so far. Only differences
+    are stored: "changed" has the fields with other values, and "missing" names the absent ones."""
     label: str | float
+    """The label that a script gave these runs when it saved them."""
     faults_in_words: str
-    """These two are only in the rows of a script, see `row_settings.describe_script`."""
+    """A description of the faults. Only the rows of a script have this field and `label`."""
 
 
 METRIC_PREFIX = "metric."
@@ -208,8 +219,9 @@ def add_point(row: Mapping[str, Any], point: Mapping[str, Any]) -> Row:
 def flatten(row: Mapping[str, Any], names: Collection[str] = ()) -> dict[str, Any]:
     """Returns a row as users get it, with the swept keys among its fields.
 
-    A field replaces a swept key of its name: `protocol` is a name, not a path. A metric gets
-    `METRIC_PREFIX` if a swept key or one of the user's `names` has its name.
+    If a field and a swept key have the same name, the field wins. For example, `protocol` is then
+    the protocol's name, and not the swept file path. A metric gets `METRIC_PREFIX` if its name is
+    also a swept key or is in `names`, the names of the user's settings.
     """
     point = row.get("_point", {})
     flat = {"trial": row["trial"], **point} if "trial" in row else {**point}
@@ -238,7 +250,7 @@ def is_program(row: Row) -> bool:
 
 
 def is_stream(row: Row) -> bool:
-    """Returns whether the runs sent a stream of multicasts that had a receiver."""
+    """Returns whether the runs sent a stream of multicasts, and so have a delivery ratio."""
     return "delivery_ratio" in row
 
 

@@ -32,6 +32,8 @@ def fit_interval(
     if entry["low"] is None:
         return entry
     mean, low, high = entry["mean"], entry["low"], entry["high"]
+    # Tests of differences still need the half-width of Student's interval. `binomial_trials` is 0
+    # unless the new interval is binomial.
     replaced = entry | {"student_half_width": (high - low) / 2, "binomial_trials": 0}
     if traits(metric).kind == "run_share":  # the metric is 0 or 1 in each run
         runs = entry.get("n", len(samples))

@@ -37,6 +37,8 @@ def summarize_percentiles(tables: RunTables, level: float) -> dict[int, dict[str
             if math.isinf(value):
                 entry |= {"mean": None, "infinite": latencies["run"][np.isinf(seconds)].nunique()}
             elif value < percentiles.compute_percentile(seconds, fraction):
+                # `seconds` is infinite for deliveries that a run did not wait for, so a smaller
+                # `value` depends on their lower bounds.
                 entry["is_lower_bound"] = True
             elif len(draws) >= min_runs:
                 # If a run ended before a delivery, its latency is unknown. The low end uses the
@@ -46,15 +48,16 @@ def summarize_percentiles(tables: RunTables, level: float) -> dict[int, dict[str
                     for end, each in enumerate((latencies["at_least_s"].to_numpy(), seconds))
                 )
                 if math.isfinite(high):
-                    margin = max(value - low, high - value)  # for tests of differences
+                    # Tests of differences use this in place of the half-width of a t interval.
+                    margin = max(value - low, high - value)
                     entry |= {"low": low, "high": high, "student_half_width": margin}
-                    entry["binomial_trials"] = len(draws)
+                    entry["binomial_trials"] = len(draws)  # the number of independent samples
             entries.setdefault(cell, {})[name] = entry
     return entries
 
 
 def explain_missing_intervals(metric: str, rows: Sequence[Row]) -> Iterator[str]:
-    """Yields the reason for each row that has a percentile, but no interval of it."""
+    """Yields the reason for each row that has a percentile without a confidence interval."""
     for entry in (get_entry(row, metric) for row in rows if metric in PERCENTILES):
         if entry.get("mean") is None or entry["low"] is not None or entry.get("is_lower_bound"):
             continue

@@ -29,53 +29,61 @@ def classify_row(row: Row) -> str:
 
 def describe_load_period(metric: str, rows: Sequence[Row]) -> str:
     """Returns the period over which a load was averaged, such as "while all hosts gossip". Returns
-    "" for other metrics, for streams, and if no host sent anything."""
+    "" if the metric is not a load, if the runs sent a stream of multicasts, or if no host sent
+    anything."""
     if not cost_period.NETWORK_LOAD_METRICS.fullmatch(metric):
         return ""
-    senders = [r for r in rows if metric in r and cell_row.get_entry(r, "traffic").get("mean") != 0]
-    periods = sorted({_name_load_period(metric, row) for row in senders}, reverse=True)
+    rows_with_traffic = [
+        r for r in rows if metric in r and cell_row.get_entry(r, "traffic").get("mean") != 0
+    ]
+    periods = sorted({_name_load_period(metric, row) for row in rows_with_traffic}, reverse=True)
     if "" in periods:
         return ""
     return cost_period.UNTIL_END if len(periods) > 2 else " or ".join(periods)
 
 
 def _name_load_period(metric: str, row: Row) -> str:
-    # `cost_until` says when the packet count ended, and is empty if the costs are totals.
+    # `cost_until` says when the counting of packets ended. It is empty if they were counted until
+    # the protocol stopped sending. `runs_cut_short` counts runs in which the time limit ended it.
     if cell_row.is_stream(row) or cell_row.is_detector(row) or "cost_until" not in row:
         return ""
     if metric == load_metric.INTER_SUBNET_SEND_RATE:
         return SPREADING
     if figures.is_saturated([row]):
         return SATURATED
-    until = cell_row.get_count_end(row)
-    ends_at_last = row.get("ends_at_last_delivery", row["cost_until"] == cost_period.LAST_DELIVERY)
-    if ends_at_last and not row.get("runs_cut_short"):
+    count_end = cell_row.get_count_end(row)
+    ends_at_last_delivery = row.get(
+        "ends_at_last_delivery", row["cost_until"] == cost_period.LAST_DELIVERY
+    )
+    if ends_at_last_delivery and not row.get("runs_cut_short"):
         return SPREADING
     # An external program's rate omits the packets sent after a run, which its totals include.
-    return until or (
+    return count_end or (
         cost_period.UNTIL_END if cell_row.is_program(row) else cost_period.UNTIL_STOPPED
     )
 
 
 def split_by_kind(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
-    """Groups the rows by the phrase for their kind of run. All are under "" unless live gossip has
-    mixed several kinds."""
+    """Groups the rows under the keys `SPREADING`, `SATURATED` and `IDLE` if live gossip has saved
+    several kinds of run. Otherwise all rows are under the key ""."""
     kinds = {
         kind: [row for row in rows if classify_row(row) == kind]
         for kind in (SPREADING, SATURATED, IDLE)
     }
     if sum(map(bool, kinds.values())) < 2 or not any(row.get("live") for row in rows):
         return {"": rows}
-    return {kind: own for kind, own in kinds.items() if own}
+    return {kind: kind_rows for kind, kind_rows in kinds.items() if kind_rows}
 
 
 def split_for_table(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
-    """Groups the rows by their kind of run. If there are more than two saturated cells and equally
-    many runs that spread a rumor, a script has spread those rumors only to prepare its load
-    measurements. Their rows are dropped."""
+    """Groups the rows by their kind of run, and drops runs that only prepared a load measurement.
+
+    A script may spread a rumor before each load measurement, so that all hosts gossip. We assume
+    that it did so if there are at least three saturated cells, and exactly one rumor run per cell.
+    """
     kinds = split_by_kind(rows)
-    rumors = sum(row["runs"] for row in kinds.get(SPREADING, ()))
-    if 2 < rumors == len(kinds.get(SATURATED, ())):
+    rumor_runs = sum(row["runs"] for row in kinds.get(SPREADING, ()))
+    if 2 < rumor_runs == len(kinds.get(SATURATED, ())):
         del kinds[SPREADING]
     return kinds
 
@@ -84,4 +92,8 @@ def select_kinds_with_metric(rows: Sequence[Row], metric: str) -> dict[str, Sequ
     """Returns the rows by kind of run, for the kinds that have the metric; all kinds if none has
     it."""
     kinds = split_for_table(rows)
-    return {kind: own for kind, own in kinds.items() if any(metric in row for row in own)} or kinds
+    return {
+        kind: kind_rows
+        for kind, kind_rows in kinds.items()
+        if any(metric in row for row in kind_rows)
+    } or kinds

@@ -31,7 +31,7 @@ _NO_NETEM = (
 
 
 class Commands(GossipCommands, CLI):  # type: ignore[misc]
-    """Asks for commands on a network, or runs those of the file `script`."""
+    """Prompts for commands on a network, or runs the file given as Mininet's `script` argument."""
 
     failed = False
     """Whether a command has raised an error."""
@@ -55,7 +55,7 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
         super().run()
 
     def onecmd(self, line: str) -> bool:
-        """Runs one command. Returns whether it was the last one."""
+        """Runs one command. Returns whether the prompt should exit."""
         try:
             add_instruments(self.mn)  # `run` is not called for commands from a file
             # If a node has the name of a gossip command (`NAMES`), the line is for that node.

@@ -22,7 +22,7 @@ class Load(NamedTuple):
     core: Sequence[Count]
     """The counts whose sum is the core's load."""
     sum_amounts: Callable[[], loads.TrafficCounts]
-    """Computes `amounts`. Most readings of a run's own counts are needed only for the core."""
+    """Computes `amounts` on demand, because most callers need only the core's counts."""
 
     @property
     def amounts(self) -> loads.TrafficCounts:
@@ -71,7 +71,7 @@ class Measurement:
     discarded: int = 0
     """The number of late runs that were discarded before this one."""
     program_warnings: Sequence[str] = ()
-    """Warnings about the external program, from all runs of the same gossip."""
+    """Warnings about the external program, from all runs of the same `start_gossip` call."""
     unexplained: str = ""
     """The error from `packet_balance`, which compares sent, received and dropped packets. Empty if
     all packets are accounted for."""
@@ -88,4 +88,4 @@ class Measurement:
     series: Sequence[load_series.Reading] = ()
     """The core load over time. It is valid only if `loads` is not empty."""
     recording: Recording | None = None
-    """The whole time of the run's gossip, up to the save."""
+    """The routers' load and the changes to the network, from `start_gossip` until the save."""

@@ -142,8 +142,8 @@ def make_identity_key(cell: Cell) -> str:
 
 
 def distinguish_cells(cells: Sequence[Cell]) -> tuple[list[Cell], list[str]]:
-    """Returns the cells with further parameters for the differences between their networks, and the
-    names of these parameters. If the core differs, the parameter `core` names its routers. That
+    """Adds parameters that express the differences between the cells' networks. Returns the cells
+    and the new names. If the core differs, the parameter `core` names its routers. That
     parameter is not among the returned names, because it may also hold the user's impairments."""
     features, graphs = [*map(_extract_features, cells)], [cell.graph() for cell in cells]
 
@@ -156,7 +156,8 @@ def distinguish_cells(cells: Sequence[Cell]) -> tuple[list[Cell], list[str]]:
         return any(len(each) > 1 for each in seen.values())
 
     def make_group_keys(*more: Iterable[Any]) -> list[Hashable]:
-        """Returns a key for each cell, equal for cells that nothing tells apart so far."""
+        """Returns a key for each cell, equal for cells with the same settings, the same
+        `derived` parameters so far, and the same values in `more`."""
         settings = [(_make_series_key(cell, _WIRING), cell.nodes) for cell in cells]
         return [*zip(settings, *derived.values(), *more, strict=True)]
 
@@ -168,6 +169,7 @@ def distinguish_cells(cells: Sequence[Cell]) -> tuple[list[Cell], list[str]]:
     taken = {name for cell in cells for name in (*cell.parameters, *cell.options)}
     derived |= name_differences(graphs, make_group_keys(), taken)
     cores = [graph.cores for graph in graphs]
+    # If some networks still differ in more than their core, tell them apart by a hash.
     if len({*make_group_keys(cores)}) < len({*make_group_keys(graphs)}):
         derived[_WIRING] = [make_digest(_serialize_graph(graph)) for graph in graphs]
     if not (derived or any(cell.network for cell in cells)):
@@ -183,9 +185,9 @@ def distinguish_cells(cells: Sequence[Cell]) -> tuple[list[Cell], list[str]]:
 
 
 def number_variants(cells: Sequence[Cell], derived: Sequence[str]) -> list[int]:
-    """Numbers the different networks, from 1, that have equal settings and equal maximum link
-    impairments. Returns the number for each cell, or an empty list if all numbers are 1. `derived`
-    are the names from `distinguish_cells`."""
+    """Returns a variant number, from 1, for each cell. It tells apart different networks that have
+    the same settings and the same maximum link impairments. Returns an empty list if all numbers
+    are 1. `derived` are the parameter names from `distinguish_cells`."""
     networks: defaultdict[Hashable, dict[Hashable, int]] = defaultdict(dict)
     numbers = []
     for cell in cells:
@@ -232,12 +234,18 @@ def describe_unequal_conditions(cells: Sequence[Cell]) -> list[str]:
 
 
 def _make_series_key(cell: Cell, feature: str) -> Hashable:
-    """Returns a key that is equal for cells whose settings do not explain a difference in this
-    feature. If a script changes a link together with a setting, the link must appear as a
-    parameter. Otherwise, its effect would be attributed to that setting."""
+    """Returns the cell's settings that may account for the value of `feature`, which is a name from
+    `_extract_features` or `_WIRING`.
+
+    A feature that differs between cells with equal keys becomes a parameter. The key omits other
+    settings: if a script changed a link along with one of them, the link's effect would otherwise
+    be attributed to that setting.
+    """
     parameters = json.dumps(_without_core_names(cell), sort_keys=True, default=str)
-    follows_loss = cell.parameters.get("loss") == "per_link" or cell.loss_ratio == 1
-    if feature in ("round_s", _WIRING) or (follows_loss and feature.endswith("loss_ratio")):
+    link_loss_depends_on_setting = cell.parameters.get("loss") == "per_link" or cell.loss_ratio == 1
+    if feature in ("round_s", _WIRING) or (
+        link_loss_depends_on_setting and feature.endswith("loss_ratio")
+    ):
         return cell.topology, parameters, cell.loss_ratio, cell.timing
     return cell.topology, parameters
 
@@ -248,6 +256,7 @@ def _extract_features(cell: Cell) -> dict[str, float]:
     graph, delivery_ratio = cell.graph(), 1 - cell.loss_ratio
     host_links = {host.send for host in graph.hosts}
     for impairment in {host.receive for host in graph.hosts}:
+        # The link into a host includes the cell's `loss_ratio`, so divide that out.
         link_loss = (
             max(0.0, 1 - (1 - impairment.loss_ratio) / delivery_ratio) if delivery_ratio else 0.0
         )

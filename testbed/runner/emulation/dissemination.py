@@ -3,7 +3,7 @@
 A run is complete when all *correct* nodes (those that are up and connected to the source) have the
 multicast, and no failed node will come back. Its `Horizon`, which is its time limit, decides when
 it ends. A *batch* is a group of runs that share their faults, and a *session* is a running network
-with its agents.
+with its agents. The fault injector's `playback` tracks the fault steps that are still to come.
 
 A `Replicate` is the record of one run. Its `order` is the start command for the agents, in which
 `run` is the run's number. Its `reasons` say why the run is void. A node is *infected* once it has
@@ -102,6 +102,7 @@ class Dissemination:
         else:
             self._start_runs(start_on_agents, len(self._waiting_runs))
             while self._active_runs:
+                # Poll at most until the next fault step is due.
                 self._poll_agents(self.fault_injector.next_s - self.fault_injector.seconds())
                 self.fault_injector.advance()
                 self._forget_restarted_nodes()
@@ -164,7 +165,8 @@ class Dissemination:
         for number, run in self._active_runs.items():
             replicate = run.replicate
             correct_nodes = self.fault_injector.state.correct(self._batch.source(replicate))
-            # Sources report their multicast while they prepare, before the run starts.
+            # A source reports its own delivery before the run's start time. Without the first
+            # condition, a run could therefore be complete before it has started.
             is_complete = (
                 now_ns >= replicate.start_ns
                 and not self.fault_injector.playback.has_pending_recovery

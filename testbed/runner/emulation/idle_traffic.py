@@ -14,8 +14,8 @@ from testbed.analysis.stats.idle_rate import IdleRate
 from testbed.runner.emulation.load_meter import Snapshot
 
 IDLE_STEPS = 5
-"""The number of steps in which the idle traffic is measured. It takes as many idle steps to show
-that a program is done."""
+"""The number of steps in which the idle traffic is measured. A program counts as done after the
+same number of consecutive idle steps."""
 
 _CONFIDENCE_LEVEL = 0.99
 """The confidence level of the interval for idle traffic. With a lower level, random variation would
@@ -35,7 +35,7 @@ def choose_step_s(idle_s: float, period_s: float | None) -> float:
 
 
 class IdleTraffic:
-    """The idle packet rate of the program in one session. Times are monotonic nanoseconds."""
+    """The idle packet rate of the program on one network. Times are monotonic nanoseconds."""
 
     def __init__(
         self,
@@ -90,7 +90,7 @@ class IdleTraffic:
         is_known_to_stop = is_silent and is_fault_free and self._tail_steps == 0
         required_idle_steps = 1 if is_known_to_stop else IDLE_STEPS
         start_ns, idle_readings = after.time_ns, [after]
-        if not is_silent:
+        if not is_silent:  # read a whole number of steps after `before`
             start_ns += (before.time_ns - start_ns) % self._step_ns
             idle_readings = [self._read_at(start_ns)]
         step = last_busy_step = 0

@@ -47,7 +47,7 @@ class PendingResults:
     capture_warnings: list[str] = field(default_factory=list)
     """Warnings about captures in which packets are missing."""
     ignored_limits: list[dict[str, Any]] = field(default_factory=list)
-    """An entry for each cell whose rates or queue limits were ignored in virtual time."""
+    """An entry for each cell whose link rates or queue limits were ignored in virtual time."""
     accounting_errors: list[str] = field(default_factory=list)
     """The errors from the final check of each finished network, which compares the packets that
     were sent, received and dropped."""
@@ -87,7 +87,8 @@ class EmulationTables(RunTableBuffer):
         """The number of late runs that were discarded and repeated, by cell. The manifest needs it,
         because an external program's own statistics still include those runs."""
         self.planned_runs = 0
-        """The highest planned run number if networks run in parallel; otherwise 0."""
+        """The highest planned run number if networks run in parallel; otherwise 0. Repeated runs
+        are numbered above it, so that they do not collide with those of another network."""
 
     def continue_after(self, run: int) -> None:
         """Numbers the next runs and batches as if `run` runs had come before. With `clock =
@@ -138,8 +139,8 @@ class EmulationTables(RunTableBuffer):
 
 def has_reports(events: pd.DataFrame) -> bool:
     """Returns whether any host has reported a delivery, or the external program is only a failure
-    detector. Runs with the note `UNREPORTED` do not count, because the testbed has added their
-    source's delivery itself."""
+    detector. Runs whose trace has the annotation `UNREPORTED` do not count, because the testbed,
+    and not the program, recorded the delivery at their source."""
     runs_with_deliveries = events["run"][events["event"] == "deliver"]
     is_reported = not runs_with_deliveries.isin(notes.named(events, UNREPORTED)["run"]).all()
     return is_reported or not notes.named(events, ONLY_DETECTS).empty

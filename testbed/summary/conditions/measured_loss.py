@@ -4,7 +4,8 @@ loss.
 The manifest lists each network that was built under "boots", with its serial number in "boot". Each
 of its "link_loss" entries covers one kind of link. An entry has the lowest and highest "configured"
 loss ratio, the packets that were "offered" to these links and "dropped" by them, and the "expected"
-number of drops.
+number of drops. "offered" is None if the backend has no counters, and "expected" is also None if
+the configured loss changed during the runs.
 """
 
 from collections import defaultdict
@@ -22,15 +23,15 @@ def describe_measured_loss(tables: Sequence[RunTables]) -> list[Note]:
     Only `--details` and the report show them. Raises GraphError for an unknown topology."""
     groups: defaultdict[tuple[Any, ...], list[Mapping[str, Any]]] = defaultdict(list)
     networks_without_counts = 0
-    for each in tables:
-        if each.evidence != "emulated":
+    for result in tables:
+        if result.evidence != "emulated":
             continue
-        for boot in each.manifest.get("boots", ()):
-            cells = _list_cells(each, boot["boot"])
+        for boot in result.manifest.get("boots", ()):
+            cells = _list_cells(result, boot["boot"])
             has_copies = any(map(_may_lose_duplicates, cells))
             for entry in boot.get("link_loss", ()):
-                varies = entry["expected"] is None and entry["offered"] is not None
-                key = entry["links"], *entry["configured"], varies, entry["offered"] is None
+                loss_changed = entry["expected"] is None and entry["offered"] is not None
+                key = entry["links"], *entry["configured"], loss_changed, entry["offered"] is None
                 groups[*key, has_copies, boot["backend"] == "netem"].append(entry)
             # `path_loss[1]` is the highest loss ratio of any path between hosts.
             networks_without_counts += "link_loss" not in boot and any(

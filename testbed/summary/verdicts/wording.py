@@ -9,7 +9,8 @@ A verdict's `evidence` says whether it was emulated or simulated, and its `margi
 values for which the part holds. `own` is the name of a user's protocol that was tested in place of
 the lecture's. `shown` is a sentence on what the runs showed. A `check` tests the testbed itself,
 and cannot refute a claim. A verdict is `blocked` if its runs allow no conclusion. If they violate
-an assumption of the claim, `assumption` names it.
+an assumption of the claim, `assumption` names it. A *size* is a number of hosts, and a part
+`needs_sizes` if it is about growth with that number.
 """
 
 import math
@@ -87,8 +88,9 @@ def name_part(row: Verdict, rows: Sequence[Verdict], *, title: str | None = None
 
 
 def _align_conditions(row: Verdict, other: Verdict) -> Mapping[str, Any]:
-    """Returns the conditions of the `other` verdict. If its protocol differs, a condition that
-    either protocol lacks is taken from `row`, and so are the options."""
+    """Returns the conditions of the `other` verdict, for comparison with those of `row`. If the
+    protocols differ, their options and any condition that only one of them has should not count as
+    further differences, so these are copied from `row`."""
     if row.conditions.get("protocol") == other.conditions.get("protocol"):
         return other.conditions
     shared = {
@@ -118,9 +120,9 @@ def format_measurement(row: Verdict) -> str:
 
 
 def choose_decisive_verdict(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None:
-    """Returns the worst verdict of a claim that has a measurement and is no check; None if there is
-    none. Among equals, it prefers a part that has a sentence in `says`, which maps parts to their
-    templates."""
+    """Returns the worst verdict of a claim among those with a measured value, ignoring checks of
+    the testbed; None if there is none. `says` maps each part to its sentence template. Among
+    equally bad verdicts, one whose part has a template is preferred."""
     measurements = [row for row in rows if not (row.check or math.isnan(row.measured))]
     for worse in (REFUTED, INCONCLUSIVE):
         measurements = [row for row in measurements if row.verdict == worse] or measurements
@@ -132,8 +134,11 @@ def choose_decisive_verdict(rows: Sequence[Verdict], says: Mapping[str, str]) ->
 
 def describe_measurement(row: Verdict, words: str) -> str:
     """Returns a sentence with a verdict's measured value and the values that the claim allows.
-    `words` is its template (`Part.says`); without one, or if the verdict has a `summary`, the unit
-    is used. A template with `{note}` states the verdict's first note instead, if it has one."""
+
+    `words` is the sentence's template (`Part.says`). If it is empty, the form is "UNIT: VALUE". A
+    template with `{note}` states the verdict's first note instead of the value, if it has one.
+    """
+    # A verdict has its own `summary` only if the part's templates are not true of its network.
     words = "" if row.summary else words
     if "{note}" in words and row.notes:
         text = words.format(note=row.notes[0])
@@ -146,8 +151,8 @@ def describe_measurement(row: Verdict, words: str) -> str:
 
 
 def summarize_part(row: Verdict, definition: Part | None) -> str:
-    """Returns the line for a part that holds, see `Part.summary`; "" if it has none or does not
-    hold."""
+    """Returns the line that `testbed validate` prints for a part that holds, from the template
+    `Part.summary`. Returns "" if there is no such line, or if the part does not hold."""
     if definition is None or row.verdict not in HOLDING_VERDICTS:
         return ""
     if "{note}" in definition.summary and not row.notes:
@@ -160,7 +165,7 @@ def summarize_part(row: Verdict, definition: Part | None) -> str:
 
 
 def format_means_by_size(row: Verdict) -> dict[str, str]:
-    """Returns the means of the smallest, a middle and the largest size, by the size."""
+    """Maps the smallest, a middle and the largest number of hosts to the mean measured there."""
     means = {each["nodes"]: each["mean"] for each in row.details if "mean" in each}
     if not means:
         return {}
@@ -174,12 +179,14 @@ def explain_verdict(row: Verdict, definition: Part | None, name: str) -> str:
     """Returns sentences on what a verdict found. `name` distinguishes its part of the claim from
     the other parts."""
     if row.verdict not in HOLDING_VERDICTS or definition is None:
-        # `Part.says` is worded for a part that holds, and the reason may be another number.
+        # Do not use the template `Part.says`: it assumes that the part holds, and the verdict may
+        # be due to a different quantity than the one that it states.
         return " ".join(
             [f"{name}. {describe_measurement(row, '')}", *map(_make_sentence, row.reasons)]
         )
     text = describe_measurement(row, definition.says)
     text = f"{_make_sentence(row.shown)} {text}" if row.shown and definition.needs_sizes else text
+    # `by_size` names the quantity for which the verdict has a mean at each size.
     if definition.by_size and (means := format_means_by_size(row)):
         sizes_text = (
             f"{definition.by_size}: {join_or_count([*means.values()])} for "
@@ -229,7 +236,8 @@ def _describe_allowed_values(margin: Interval | None, number_format: str) -> str
 
 def word(row: Verdict) -> str:
     """Returns the verdict in a word, such as "holds" or "open". A user's protocol gets "kept" or
-    "broken", or "differs" if only its constants or choice of targets differ from the lecture's."""
+    "broken". It gets "differs" if it fails a part that concerns only the constants or the choice of
+    targets of the lecture's protocol, which does not decide the claim."""
     if (
         row.own
         and row.p_refute <= ALPHA
@@ -247,7 +255,8 @@ def claim_status(rows: Sequence[Verdict]) -> str:
 
 
 def count_tested_parts(rows: Sequence[Verdict]) -> tuple[int, int]:
-    """Returns how many parts of one claim were tested, of how many. Checks do not count."""
+    """Returns the number of tested parts of one claim, and its total number of parts. Checks of
+    the testbed do not count."""
     parts = {row.part for row in rows if not row.check and row.verdict != NOT_RUN}
     return len(parts), max(len(parts), *(row.parts for row in rows))
 
@@ -256,9 +265,9 @@ def describe_partly_tested(rows: Sequence[Verdict]) -> str:
     """Returns the claims of which only some parts were tested: `C2 (2 of 3), C15 (2 of 10)`."""
     reasons = {}
     for claim in dict.fromkeys(row.claim for row in rows):
-        part, whole = count_tested_parts([row for row in rows if row.claim == claim])
-        if 0 < part < whole:
-            reasons[claim] = f"{claim} ({part} of {whole})"
+        tested, total = count_tested_parts([row for row in rows if row.claim == claim])
+        if 0 < tested < total:
+            reasons[claim] = f"{claim} ({tested} of {total})"
     return ", ".join(reasons.values())
 
 
@@ -278,23 +287,25 @@ def select_testable(rows: Sequence[Verdict]) -> list[Verdict]:
 
 
 def _is_too_sparse_to_show(standing: Standing) -> bool:
-    """Returns whether a claim should be hidden: it has too few runs or sizes, and its remaining
-    verdicts refute nothing and have nothing to report."""
+    """Returns whether a claim should be hidden: the runs could not test some of its parts, and the
+    verdicts on its other parts refute nothing and have nothing to report."""
     parts = standing.claim.parts if standing.claim else {}
     rows = [row for row in standing.rows if not row.check]
-    too_few = [
+    untestable = [
         row for row in rows if row.blocked or claim_standing.lacks_sizes(standing.claim, row)
     ]
     is_described = any(row.shown for row in rows)
-    lacks_growth = any(row.part in parts and parts[row.part].needs_sizes for row in too_few)
-    return bool(too_few) and not any(
-        (row.part in standing.required_parts and not lacks_growth)
+    is_growth_untestable = any(
+        row.part in parts and parts[row.part].needs_sizes for row in untestable
+    )
+    return bool(untestable) and not any(
+        (row.part in standing.required_parts and not is_growth_untestable)
         or row.verdict == REFUTED
         or row.assumption
         or is_described
         or (row.part in parts and parts[row.part].summary)
         for row in rows
-        if row not in too_few
+        if row not in untestable
     )
 
 
@@ -317,7 +328,7 @@ def summarize_claims(rows: Sequence[Verdict]) -> str:
 def summarize_validation(rows: Sequence[Verdict]) -> str:
     """Returns the summary of a validation: `Of 23 claims about gossip, 20 hold, none is refuted,
     and 3 were not run.` A few claims, or a user's protocols, are named as in `summarize_claims`."""
-    # `testbed validate limits` has a summary of its own.
+    # `testbed validate limits`, whose verdicts have the claim `cases.ID`, has its own summary.
     if {row.claim for row in rows} == {cases.ID} and (limits := summarize_limits(rows)):
         return limits.headline
     standings = registry.standings(rows)

@@ -29,8 +29,8 @@ class Flaw:
     remedy: Change | None = None
     """The change to the experiment that removes the flaw; None if none is known."""
     timer: str = ""
-    """The description of a protocol's timer that never fired because the runs were too short, if
-    that is the reason."""
+    """If the flaw is that the runs ended before one of the protocol's timers fired, this describes
+    that timer. Otherwise it is empty."""
 
 
 IGNORED_RATES = Flaw(
