@@ -125,14 +125,14 @@ class ChangeListener:
         for node, subjects in reports:
             if _LINKS in subjects:
                 yield from self._read_link_changes(node)
-        expected = {_LINKS, _QUEUES} if by_testbed else {_LINKS}
+        ignored_subjects = {_LINKS, _QUEUES} if by_testbed else {_LINKS}
         if time.monotonic() - self._link_up_s < _ROUTE_RESTORE_S:
-            expected.add(_ROUTES)
+            ignored_subjects.add(_ROUTES)
         for node, subjects in reports:
             # A link may have gone down and come up since the last call, which resets its routes.
             if _LINKS in subjects and self._down.isdisjoint(self._ends[node]):
                 subjects.discard(_ROUTES)
-            for subject in sorted(subjects - expected):
+            for subject in sorted(subjects - ignored_subjects):
                 yield Change(
                     "",
                     f"new {subject} at {node}",
@@ -180,15 +180,15 @@ class ChangeListener:
 
 def _raise_open_file_limit(nodes: int) -> None:
     """Raises the limit of open files by three for each node: two netlink sockets, and one for
-    partitions. Outside a lab (a private set of namespaces), the current limit may suffice only for
-    the network itself."""
+    injecting partitions. Outside a lab (a private set of namespaces), the current limit may suffice
+    only for the network itself."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, soft + 3 * nodes), hard))
 
 
 def _read_report_subjects(channel: socket.socket) -> Iterator[str]:
     """Reads all waiting netlink reports of a socket, and yields what each is about, such as
-    "links". Skips the kernel's own routes and the testbed's own tables."""
+    "links". Skips the kernel's own routes and the testbed's own nftables tables."""
     while True:
         try:
             message = channel.recv(1 << 16, socket.MSG_DONTWAIT)

@@ -1,5 +1,9 @@
 """The internal state of a `testbed.Network`: its routers' counters, its links' impairments, and
-the lookup of its hosts, subnets and levels."""
+the lookup of its hosts, subnets and levels.
+
+A *gossip* is the set of agents that one call of `start_gossip` starts. Its `Monitor` records their
+runs, and the user's changes to the network.
+"""
 
 import os
 import warnings
@@ -44,11 +48,12 @@ class NetworkState:
         self.monitor: Monitor | None = None
         """The monitor of the latest gossip, even if that has stopped."""
         self.has_reported_overload = False
-        """Whether a gossip has reported that a shaper could not keep up."""
+        """Whether a gossip has found that the emulation of link impairments could not keep up."""
 
     @cached_property
     def origin(self) -> Origin:
-        """The requested topology. `testbed.Network` sets it if it has built the graph itself."""
+        """The name and parameters of the topology, for saved results. `testbed.Network` sets this
+        attribute if it has built the graph itself."""
         if self.net.graph is not None:
             return Origin.from_graph(self.net.graph)
         return Origin(type(self.net.topo).__name__ if self.net.topo else "script")

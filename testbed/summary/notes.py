@@ -17,8 +17,8 @@ MISSING_VALUES = "gaps"
 INSIGNIFICANT_RATIOS = "parentheses"
 """The ratios that are shown in parentheses, because the difference is not significant."""
 PARTIAL_COSTS = "partial"
-"""The costs that are marked with an asterisk, because the protocol was still sending when the count
-ended."""
+"""The costs that are marked with an asterisk, because the protocol was still sending when the
+measurement ended."""
 ROUND_LENGTH = "round length"
 """The length of a round, which the caption states."""
 MISSING_LOADS = "missing loads"
@@ -33,7 +33,7 @@ class Place(Enum):
     DETAILS = auto()
     """Only with `--details`."""
     HEADLINE = auto()
-    """Nowhere, because the screen says the same in other words. Only the headline has it."""
+    """Only in the headline, because the terminal output already gives the same information."""
 
 
 @dataclass(frozen=True)

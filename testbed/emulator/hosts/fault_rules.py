@@ -55,6 +55,7 @@ class FaultRules:
     def __init__(self, net: Nodes, graph: Graph) -> None:
         self._graph = graph
         self._family = bridge_hooks.detect_family()
+        """The nftables family of the rules on the ports of a bridge."""
         self._routers = [router.name for router in graph.routers]
         self._nft = {name: Nft(net.get(name).netns) for name in self._routers}
         self._switches = {name: SetSwitch(net.get(name).netns, name) for name in self._routers}
@@ -127,13 +128,13 @@ class FaultRules:
 
     def _format_base_tables(self, router: str) -> str:
         """Returns the nft commands for a router's permanent hooks and drop counters."""
-        hosts = [router_port(host) for host in self._list_hosts(router)]
+        host_ports = [router_port(host) for host in self._list_hosts(router)]
         router_devices = [*multicast_reach.device_names(self._graph, router)]
-        copied = f"{multicast_reach.COPIED} goto out"
+        multicast_copy_rule = f"{multicast_reach.COPIED} goto out"
         text = ""
         for family, devices, hooks in (
-            (self._family, hosts, {"postrouting": "goto out"}),
-            ("ip", router_devices, {"forward": "goto out", "output": copied}),
+            (self._family, host_ports, {"postrouting": "goto out"}),
+            ("ip", router_devices, {"forward": "goto out", "output": multicast_copy_rule}),
         ):
             text += (
                 f"table {family} {TABLE}\ndelete table {family} {TABLE}\n"
@@ -144,7 +145,7 @@ class FaultRules:
                 "chain out {\n}\n"
             )
             # Only a wireless topology has `near`, the nodes within each node's radio range.
-            if family != "ip" and hosts and self._graph.near:
+            if family != "ip" and host_ports and self._graph.near:
                 text += self._format_range_set(router)
                 hooks = {"postrouting": f"{OUT_OF_RANGE} goto cut\ngoto out"}
             for hook, rule in hooks.items():
@@ -178,7 +179,7 @@ class FaultRules:
     def _format_fault_rules(self, router: str, faults: Sequence[Fault], timeline: Timeline) -> str:
         """Returns the nft commands for the sets and rules of every fault at one router."""
         text = [f"add set ip {TABLE} down {{ type ipv4_addr; }}"]
-        text += [  # only the last router knows that a host's link is down
+        text += [  # only a host's own router drops packets because its link is down
             f'add rule ip {TABLE} out oifname "{bridge_device(subnet)}" ip daddr @down goto cut'
             for subnet in self._graph.subnets_of(router)
         ]
@@ -192,6 +193,8 @@ class FaultRules:
         return "\n".join(text) + "\n"
 
     def _format_switch_sets(self, index: int) -> list[str]:
+        """Returns the nft commands for the empty sets that switch a fault's rules on and off. The
+        rules match once the set contains the EtherType of IPv4."""
         families = self._family, "ip"
         return [f"add set {each} {TABLE} on_{index} {{ type ether_type; }}" for each in families]
 
@@ -210,7 +213,7 @@ class FaultRules:
                 self._format_address_set(f"side_{name}", sorted(side)),
                 f"add set {self._family} {TABLE} ports_{name} "
                 f"{{ type ifname; {_format_elements(ports)} }}",
-                # After a look-up of the protocol in a set, nftables 1.1 must be told that it is IP.
+                # After a set lookup on `meta protocol`, nftables 1.1 also needs `meta protocol ip`.
                 f"add rule {self._family} {TABLE} out meta protocol @on_{index} meta protocol ip "
                 f"oifname @ports_{name} ip saddr @hosts_{index} ip saddr != @side_{name} goto cut",
             ]
@@ -219,6 +222,7 @@ class FaultRules:
     def _format_loss_rules(
         self, router: str, index: int, fault: Fault, targets: Sequence[int]
     ) -> list[str]:
+        # A packet is dropped if a random number in range(MODULUS) is below this limit.
         limit = threshold(fault.loss_ratio or 0.0)
         random_match = "" if limit >= MODULUS else f"numgen random mod {MODULUS} < {limit} "
         if fault.router is not None:

@@ -40,7 +40,8 @@ _PREFER_OWN_ADDRESS = f"insert rule ip {TABLE} arriving socket wildcard 0 accept
 
 _first_zones = itertools.cycle(range(1, 60_000, 3))
 """Yields the first of three connection tracking zones for each session. A script's network outlives
-its session, and so do that session's NAT entries, so the next session needs other zones."""
+its session, and so do that session's NAT entries, so the next session needs other zones.
+A session lasts from the start of the hosts' programs until their end."""
 
 
 @contextmanager
@@ -67,7 +68,7 @@ def forward_ports(
         undo[node].enter_context(_limit_loopback_mtu(namespaces[node], names[node]))
 
     try:
-        with ThreadPoolExecutor() as pool:  # each thread waits for the program nft
+        with ThreadPoolExecutor() as pool:  # each thread waits for an nft process
             list(pool.map(prepare_host, range(len(names))))
         yield
     finally:
@@ -93,9 +94,11 @@ def _format_nat_rules(
         for owned in (ports.listening[other], _format_port_range(ports.ephemeral(other)))
     )
     listening = _format_port_range(ports.listening)
-    between_nodes = f"udp sport {listening} udp dport {listening}"
+    udp_between_nodes = f"udp sport {listening} udp dport {listening}"
     # The quoted IP header begins 8 bytes into the ICMP message, and its ports 20 bytes later.
-    quotes_nodes = f"meta l4proto icmp @th,136,8 17 @th,224,16 {listening} @th,240,16 {listening}"
+    icmp_about_nodes = (
+        f"meta l4proto icmp @th,136,8 17 @th,224,16 {listening} @th,240,16 {listening}"
+    )
     own_ports = f"{{ {ports.listening[node]}, {_format_port_range(ports.ephemeral(node))} }}"
     has_ports = "meta l4proto { tcp, udp }"
     local_rules = "".join(f"{has_ports} th dport {port} accept\n" for port in local_ports)
@@ -106,14 +109,14 @@ map owners {{ type inet_service : ipv4_addr; flags interval;
 {f"elements = {{ {owners} }};" if owners else ""} }}
 chain zone_out {{
 type filter hook output priority -300;
-{between_nodes} ct zone set {zone + 1} accept
-{quotes_nodes} ct zone set {zone + 2} accept
+{udp_between_nodes} ct zone set {zone + 1} accept
+{icmp_about_nodes} ct zone set {zone + 2} accept
 ct zone set {zone}
 }}
 chain zone_in {{
 type filter hook prerouting priority -300;
-{between_nodes} ct zone set {zone + 2} accept
-{quotes_nodes} ct zone set {zone + 1} accept
+{udp_between_nodes} ct zone set {zone + 2} accept
+{icmp_about_nodes} ct zone set {zone + 1} accept
 ct zone set {zone}
 }}
 chain leaving {{

@@ -1,7 +1,7 @@
 """Collects the *findings* about an external program: the problems that its driver has detected.
 
 The driver cannot tell a broken program from a lossy network. The runner knows the network, so it
-decides here whether a problem ends the session.
+decides here whether a problem ends the session (all runs between the program's start and its end).
 """
 
 import sys
@@ -14,6 +14,7 @@ from typing import Any
 from testbed.errors import Notice
 
 _LIBRARIES = {"testbed", "mininet", *sys.stdlib_module_names}
+"""The packages whose stack frames are skipped to find the user's line for a warning."""
 
 
 def split_message(text: str) -> tuple[str, str]:
@@ -53,7 +54,9 @@ class ProgramFindings:
         The kinds of report are "caveat" (a warning that is stored with the results), "warning" (one
         that is only shown), "unready" (the program did not become ready), "spread" (a multicast
         reached another host), "reachable" (only other packets did), "stalled" (no multicast did)
-        and "broken" (the program cannot work)."""
+        and "broken" (the program cannot work). In a "stalled" report, `is_certain` says that the
+        program is broken unless the network is at fault, `may_start_late` that it may still be
+        starting, and `packets_arrive` that hosts have received packets from it."""
         kind, text = report["kind"], report["text"]
         if kind == "caveat":
             self.add_caveat(text)

@@ -24,6 +24,7 @@ from testbed.emulator.hosts.fleet import MAX_NODES_PER_SPAWN, Death
 from testbed.errors import TestbedError
 
 REPORT_BYTES = 1 << 18
+"""The maximum size of one message with reports from a process."""
 
 EXIT_S = 1.0
 """The time that a process has to exit after its socket is closed."""
@@ -44,9 +45,9 @@ class DriverProcess:
                 stdin=child_end.fileno(),
                 stdout=output,
                 stderr=output,
-                # Many kernels divide CPU time among sessions first, and then among their processes.
-                # In the runner's session, all these processes together would get the CPU time of
-                # one.
+                # Many kernels divide CPU time among Unix sessions first, and then among their
+                # processes. In the runner's session, all these processes together would get the CPU
+                # time of one.
                 start_new_session=True,
                 **opened_files.make_popen_arguments(),
             )
@@ -109,7 +110,9 @@ class SharedProcesses:
     """The CPU time to prepare one run at one node, with a margin."""
 
     is_silent_between_runs = True
+    """Whether the nodes send no packets between runs. External programs do send some."""
     module = "agents.runtime.shared_process"
+    """The Python module that each process executes."""
     has_process_per_node = False
     """Whether each node has a process of its own."""
     paused: Set[int] = frozenset()
@@ -180,6 +183,7 @@ class SharedProcesses:
         self.signal([node], number)
 
     def end(self, process: int) -> None:
+        """Kills a process and all its agents."""
         self._drivers[process].process.kill()
 
     def send(
@@ -220,6 +224,7 @@ class SharedProcesses:
         return deaths
 
     def compute_start_lead_s(self, nodes: int, runs: int) -> float:
+        """Returns how many seconds in advance the command to start these runs must be sent."""
         parallel_processes = min(len(self._drivers), machine.count_processors())
         return self.LEAD_S + nodes / parallel_processes * self.LEAD_PER_RUN_AND_NODE_S * runs
 

@@ -21,12 +21,14 @@ def find_pairs(
     most cells. A tie goes to the one with the fewest table columns that cannot be tested, which
     `lacks` counts for a cell."""
     # The axes (varied settings) that are compared in pairs instead of as a series: non-numeric
-    # settings, and those of a random search.
+    # settings, and those of a random search. Several series of such an axis start at the same cell.
     pairwise_axes = (
         axis
         for axis in grid.axes
         if axis not in grid.numeric
-        or any(len(own) > 1 for own in group_by(grid.series(axis, cells), lambda line: line[0]))
+        or any(
+            len(group) > 1 for group in group_by(grid.series(axis, cells), lambda series: series[0])
+        )
     )
     axis = (
         BY_PROTOCOL
@@ -36,14 +38,18 @@ def find_pairs(
     if not axis or not cells:
         return []
     shared = grid.list_settings_to_match(axis)
-    # A variant has the cells of one candidate for the baseline, under all conditions.
+    # Each variant is a candidate for the baseline, with its cells under all conditions.
     variants = group_by(cells, lambda c: c.values(n for n in (axis, *grid.axes) if n not in shared))
     if axis == BY_PROTOCOL:
         variants.sort(
-            key=lambda own: (not _is_claimed_baseline(own[0]), -len(own), sum(map(lacks, own)))
+            key=lambda group: (
+                not _is_claimed_baseline(group[0]),
+                -len(group),
+                sum(map(lacks, group)),
+            )
         )
     elif axis in grid.numeric:
-        variants.sort(key=lambda own: own[0].settings.get(axis, 0))
+        variants.sort(key=lambda group: group[0].settings.get(axis, 0))
     baselines_by_conditions = {cell.values(shared): cell for cell in reversed(variants[0])}
     pairs = ([baselines_by_conditions.get(cell.values(shared), cell), cell] for cell in cells)
     return [
@@ -65,8 +71,9 @@ def find_baselines(
         candidates = [each for each in candidates if each.row["protocol"] == cell.row["protocol"]]
     options = {*cell.row.get("options", ()), *row_settings.COMMON_OPTIONS}
     named_keys = {key.rpartition(".")[2] if key.startswith("protocol.") else key for key in named}
-    # A size, network, fault or label is a compound setting: the table may list it under the name of
-    # another setting that it implies. So each allows one further difference.
+    # A size, network, fault or label is a compound setting: it implies other settings, and the
+    # table may list the difference under one of their names. So for each compound setting in
+    # `named`, the two cells may differ in one more setting.
     compound_keys = named_keys - {BY_PROTOCOL, "loss_ratio", *options}
     loss = set() if "label" in named_keys else {"loss_ratio"}
     conditions = {*grid.axes, *loss}
@@ -94,7 +101,7 @@ def find_baselines(
 
 def _has_unequal_payloads(*cells: TableCell) -> bool:
     """Returns whether a script sent payloads of different sizes. An experiment file may give each
-    protocol its own size on purpose, so its cells are not checked."""
+    protocol its own size on purpose, so only the rows of scripts ("live") are checked."""
     rows = (cell.row for cell in cells if cell.row.get("live"))
     return len({row.get("settings", {}).get("payload_bytes") for row in rows}) > 1
 
@@ -105,7 +112,7 @@ def _is_claimed_baseline(cell: TableCell) -> bool:
 
 
 def find_settings(pairs: Sequence[Sequence[TableCell]]) -> row_settings.Settings:
-    """Returns the settings that tell the baseline from the cells that are compared with it."""
+    """Returns the settings that distinguish the baseline from the cells compared with it."""
     return {
         name: value
         for name, value in (pairs[0][0].settings.items() if pairs else ())

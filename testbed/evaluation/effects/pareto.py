@@ -19,7 +19,7 @@ from testbed.evaluation.rows.figures import Mean
 class Candidate(NamedTuple):
     row: Row
     means: Mapping[str, Mean]
-    """By metric. A lower bound is a mean without variance."""
+    """The mean of each metric. A lower bound is stored as a mean with zero variance."""
     lower_bounds: frozenset[str] = frozenset()
     """The metrics whose means are only lower bounds, because some runs did not finish."""
 
@@ -49,6 +49,8 @@ def _convert_to_cost(mean: Mean, sign: int) -> Mean:
 
 
 def _beats(winner: Candidate, loser: Candidate) -> bool:
+    """Returns whether `winner` dominates `loser`, where lower means are better. It does not if
+    there is a mismatch: a reason why the two rows cannot be compared, such as a biased mean."""
     pairs = [(mean, loser.means[metric]) for metric, mean in winner.means.items()]
     return (
         not winner.lower_bounds

@@ -1,12 +1,14 @@
 """Tests the comparisons that a user claims, such as `traffic <= 0.7 * push`.
 
-Each protocol gets a verdict, from the summary rows. So a sweep, a script's runs and a stored result
-are tested alike. `stats/ratio_tests.py` has the statistical test. It needs a fixed sample size, so
-each pair of cells is tested at the numbers of runs, or *looks*, that `bounds/looks.py` chooses.
+Each protocol gets a verdict. The only input is the summary row of each cell, so sweeps, scripts and
+stored results share this code. `stats/ratio_tests.py` has the statistical test. It needs a fixed
+sample size, so each pair of cells is tested only at planned numbers of runs. These interim analyses
+are called *looks*, and `bounds/looks.py` plans them.
 
-A `Bound` is the parsed claim, and an *entry* is its record in a cell's row. An *obstacle* (a
-`Flaw`) is a reason why no verdict can be given. A *remedy* (a `Change`) is advice on how to decide
-an open claim. A `Side` is a mean with separate standard errors for the directions `down` and `up`.
+A `Bound` is the parsed claim, and an *entry* is its record in a cell's row. `Evidence` holds a
+cell's row, entry and name. An *obstacle* (a `Flaw`) is a reason why no verdict can be given. A
+*remedy* (a `Change`) is advice on how to decide an open claim. A `Side` is one of the two compared
+means, with separate standard errors below it (`down`) and above it (`up`).
 """
 
 import math
@@ -50,7 +52,7 @@ _NO_VARIANCE = "so few runs may agree by chance"
 
 @dataclass(frozen=True)
 class _Ratio:
-    """The mean of a cell over that of its baseline."""
+    """The mean of a cell, divided by the mean of its baseline."""
 
     own: Side
     baseline: Side
@@ -61,8 +63,8 @@ class _Ratio:
         return own / baseline if baseline > 0 else math.inf if own > 0 else math.nan
 
     def interval(self, level: float) -> Interval:
-        """Returns Fieller's interval of the ratio, as in `compare`. Each end takes the errors in
-        its own direction."""
+        """Returns Fieller's interval of the ratio, as `testbed compare` does. The lower end uses
+        the errors that reduce the ratio, and the upper end uses those that increase it."""
         if not math.isfinite(self.value):
             return Interval(math.nan, math.nan)
         low, _ = _compute_ratio_interval(self.baseline.up, self.own.down, level)
@@ -77,7 +79,7 @@ class _Pair:
     cells: Sequence[Evidence]
     """The cell, and its baseline if it has one."""
     where: str
-    """Tells the pair from the others of its protocol, as in "with 64 hosts"."""
+    """A phrase that identifies the pair among those of its protocol, such as "with 64 hosts"."""
     obstacle: Flaw | None = None
     ratio: _Ratio | None = None
     test: PairTest = _UNDECIDED
@@ -85,12 +87,12 @@ class _Pair:
 
     @property
     def looks(self) -> list[Look]:
-        """The look at each of its cells."""
+        """The look (interim analysis) at which each of its cells is tested."""
         return [_get_look(cell.row) for cell in self.cells]
 
     @property
     def tests(self) -> int:
-        """The number of looks that share the error rate."""
+        """The Bonferroni factor that corrects for testing the pair at several looks."""
         return round(ALPHA / self.looks[0].alpha)
 
     @property
@@ -106,26 +108,29 @@ def evaluate_comparisons(
     swept: Sequence[str] = (),
     advise: RemedyWriter = remedy_text.describe_remedy,
 ) -> list[Verdict]:
-    """Returns a verdict for each claimed comparison and each protocol that it is about."""
+    """Returns a verdict for each claimed comparison and each protocol that it is about. `swept`
+    names the settings that a sweep varies, and `advise` turns a remedy into text."""
     verdicts = []
     for name in dict.fromkeys(each["bound"] for row in rows for each in row.get("comparisons", ())):
         kinds = run_kinds.select_kinds_with_metric(rows, _find_entry(rows, name)["metric"])
-        for kind, own in kinds.items():
-            pairs = _test_at_looks(own, swept, name)
+        for kind, kind_rows in kinds.items():
+            pairs = _test_at_looks(kind_rows, swept, name)
             results = [
-                _evaluate_protocol(alike, len(pairs), kind if len(kinds) > 1 else "")
-                for alike in group_by(pairs, lambda pair: pair.cells[0].row["protocol"])
+                _evaluate_protocol(protocol_pairs, len(pairs), kind if len(kinds) > 1 else "")
+                for protocol_pairs in group_by(pairs, lambda pair: pair.cells[0].row["protocol"])
             ]
-            # More repeats go to all protocols, so one command serves all that lack runs.
+            # `repeats` applies to all protocols, so every verdict suggests the largest number.
             repeats = max(
                 (each.settings.get("repeats", 0) for _, each in results if each), default=0
             )
-            recorded = max(row["runs"] if "looks" in row else 0 for row in own)
+            recorded_runs = max(row["runs"] if "looks" in row else 0 for row in kind_rows)
             for verdict, change in results:
                 is_more_runs = change and change.only_adds_runs
                 change = Change("Add runs", {"repeats": repeats}) if is_more_runs else change
-                change = change and exceed_recorded_runs(change, recorded)
-                verdicts.append(replace(verdict, remedy=advise(change, own) if change else ""))
+                change = change and exceed_recorded_runs(change, recorded_runs)
+                verdicts.append(
+                    replace(verdict, remedy=advise(change, kind_rows) if change else "")
+                )
     return verdicts
 
 
@@ -139,10 +144,10 @@ def _test_at_looks(rows: Sequence[Row], swept: Sequence[str], name: str) -> list
         return [*_make_pairs(Grid(tested, swept), name)]
 
     pairs = [*test_pairs("", 0)]
-    for at, planned in enumerate(pairs):
+    for index, planned in enumerate(pairs):
         for step in range(_count_looks(planned, name)):
-            pairs[at] = test_pairs(name, step)[at]
-            if min(ratio_tests.join_tests([pairs[at].test], len(pairs))) <= ALPHA:
+            pairs[index] = test_pairs(name, step)[index]
+            if min(ratio_tests.join_tests([pairs[index].test], len(pairs))) <= ALPHA:
                 break
     return pairs
 
@@ -154,20 +159,21 @@ def _list_looks(row: Row, name: str) -> list[Look]:
 
 
 def _count_looks(pair: _Pair, name: str) -> int:
-    """Returns the number of looks for which both cells have runs. It is 0 unless runs can be added
-    to both together, which a trial of a sweep can do only for its own cells."""
+    """Returns the number of looks for which both cells have runs. It is 0 if a cell has only one
+    planned look, or if the cells belong to different points of a sweep (`_point`), because runs
+    cannot then be added to both together."""
     rows = [cell.row for cell in pair.cells]
     if len(rows) < 2 or rows[0].get("_point") != rows[1].get("_point"):
         return 0
     by_cell = [_list_looks(row, name) for row in rows]
-    return 0 if any(own[0].is_only for own in by_cell) else min(map(len, by_cell))
+    return 0 if any(cell_looks[0].is_only for cell_looks in by_cell) else min(map(len, by_cell))
 
 
 def _select_row(row: Row, name: str, step: int) -> Row:
-    """Returns a cell's row at one look at a comparison, or at its last one if it lacks the runs.
-    That look is the row's field `look`."""
-    own = _list_looks(row, name)
-    look = own[min(step, len(own) - 1)]
+    """Returns a cell's row as it was at look number `step` of the comparison `name`, or at its last
+    look if it has too few runs. The chosen look is stored in the row's field `look`."""
+    cell_looks = _list_looks(row, name)
+    look = cell_looks[min(step, len(cell_looks) - 1)]
     return cell_row.merge(looks.select_row(row, look), {"look": look})
 
 
@@ -186,24 +192,31 @@ def _make_pairs(grid: Grid, name: str) -> Iterator[_Pair]:
     entries = {cell: entry for cell in grid.cells if (entry := _find_entry([cell.row], name))}
     # "differs_in" lists the settings in which a cell differs from the claim's baseline.
     baselines = [cell for cell, entry in entries.items() if not entry["differs_in"]]
-    own_cells = [cell for cell in entries if cell not in baselines]
+    tested_cells = [cell for cell in entries if cell not in baselines]
     names = dict(zip(grid.cells, _name_cells(grid.cells, ["protocol", *grid.axes]), strict=True))
     partners = {
         cell: baseline_choice.find_baselines(grid, cell, entries[cell]["differs_in"], baselines)
-        for cell in own_cells
+        for cell in tested_cells
     }
-    claimed = [[other, cell] for cell in own_cells for other in partners[cell]]
+    claimed = [[other, cell] for cell in tested_cells for other in partners[cell]]
     significant = (
-        _select_significant_pairs(grid, entries[own_cells[0]]["metric"], claimed) if claimed else []
+        _select_significant_pairs(grid, entries[tested_cells[0]]["metric"], claimed)
+        if claimed
+        else []
     )
-    for alike in group_by(own_cells, lambda cell: cell.row["protocol"]):
-        # A suggested claim on fewer hosts must suit all cells of the verdict.
-        least = {"min_coverage": min(entries[c].get("min_coverage", 0) for c in alike + baselines)}
-        for cell, where in zip(alike, _name_cells(alike, grid.axes), strict=True):
-            own = Evidence(cell.row, {**entries[cell], **least}, names[cell])
+    for protocol_cells in group_by(tested_cells, lambda cell: cell.row["protocol"]):
+        # A remedy may suggest a claim about reaching only a fraction of the hosts. All cells of the
+        # verdict must have reached that fraction.
+        lowest_coverage = {
+            "min_coverage": min(
+                entries[c].get("min_coverage", 0) for c in protocol_cells + baselines
+            )
+        }
+        for cell, where in zip(protocol_cells, _name_cells(protocol_cells, grid.axes), strict=True):
+            own = Evidence(cell.row, {**entries[cell], **lowest_coverage}, names[cell])
             choice = cell_choice.parse_choice(Bound(**own.entry["claim"]).baseline)
-            named = math.prod(len({*choice[key]}) for key in own.entry["differs_in"])
-            if len(partners[cell]) < named:
+            expected_baselines = math.prod(len({*choice[key]}) for key in own.entry["differs_in"])
+            if len(partners[cell]) < expected_baselines:
                 which = "not every" if partners[cell] else "no"
                 reason = f"{which} baseline has the same conditions as the runs {names[cell]}"
                 yield _Pair([own], where, Flaw(reason))
@@ -270,7 +283,7 @@ def _test_pair(pair: _Pair, *, is_significant: bool) -> _Pair:
     test = PairTest(*map(max, compare(own, ratio.baseline), compare(ratio.own, baseline)))
     if min(compare(ratio.own, ratio.baseline)) <= ALPHA / 2 < min(test):
         return replace(pair, obstacle=IGNORED_RATES)
-    # A verdict that implies unequal means needs the table's test to be significant, too.
+    # A verdict may imply that the means differ only if the results table also finds that they do.
     if not is_significant:
         is_above = ratio.value > 1
         if (factor >= 1) if is_above else (factor <= 1 and not math.isclose(ratio.value, 1)):
@@ -278,9 +291,14 @@ def _test_pair(pair: _Pair, *, is_significant: bool) -> _Pair:
     notes = [*unequal_sides.describe_stopping_rules(rows, bound.metric)]
     if biased_side := unequal_sides.find_biased_side(cells, bound):
         biased_row, flaw = biased_side
-        loses = ratio.value > factor if biased_row is rows[0] else ratio.value < factor
-        # If the test is inconclusive, a fair measurement helps more than further runs.
-        if not (flaw.bias is Bias.TOO_LOW and loses) or (min(test) > ALPHA / 2 and flaw.remedy):
+        is_biased_side_larger = (
+            ratio.value > factor if biased_row is rows[0] else ratio.value < factor
+        )
+        # A bias is harmless only if it understates a mean that is too large anyway. Even then, if
+        # the test is inconclusive, removing the bias helps more than further runs.
+        if not (flaw.bias is Bias.TOO_LOW and is_biased_side_larger) or (
+            min(test) > ALPHA / 2 and flaw.remedy
+        ):
             return replace(pair, obstacle=flaw)
         notes.append(flaw.reason)
     return replace(pair, ratio=ratio, test=test, notes=[*dict.fromkeys(notes)])
@@ -298,28 +316,34 @@ def _measure_side(metric: str, row: Row, *, is_delayed: bool = False) -> Side:
     """Returns one side of a comparison, plus the delay that virtual time omits if it `is_delayed`.
     Near 0 or 1, the sample variance of a fraction is unreliable. So its interval is widened to at
     least the binomial interval for 0 events in that many runs."""
-    shown = figures.make_figure(metric)
-    mean = replace(shown, factor=1.0).mean(row)
+    figure = figures.make_figure(metric)
+    mean = replace(figure, factor=1.0).mean(row)
     if is_delayed:
         mean = mean.plus(row.get("omitted_delay", {}).get(metric, 0))
-    if traits(metric).is_share and mean.is_testable:
+    if traits(metric).is_share and mean.is_testable:  # a share is a fraction
         low, high = (mean.low, mean.high) if mean.low <= mean.high else (mean.value, mean.value)
-        unseen = Proportion(0, mean.samples).interval(CONFIDENCE_LEVEL).high
+        zero_events_limit = Proportion(0, mean.samples).interval(CONFIDENCE_LEVEL).high
         if low == 0:
-            mean = replace(mean, low=low, high=max(high, unseen), binomial_trials=mean.samples)
+            mean = replace(
+                mean, low=low, high=max(high, zero_events_limit), binomial_trials=mean.samples
+            )
         elif high == 1:
-            mean = replace(mean, low=min(low, 1 - unseen), high=high, binomial_trials=mean.samples)
-    return make_side(mean.times(shown.factor))
+            mean = replace(
+                mean, low=min(low, 1 - zero_events_limit), high=high, binomial_trials=mean.samples
+            )
+    return make_side(mean.times(figure.factor))
 
 
 def make_side(mean: figures.Mean) -> Side:
     """Converts a mean of the table to one side of a ratio test, with its downward and upward
     errors. The two are unequal for a binomial interval."""
-    student = mean.estimate
+    t_estimate = mean.estimate
     if not mean.binomial_trials:
-        return Side(student, student, mean.samples)
-    widths = Estimate(0.0, 1.0, student.df).interval(CONFIDENCE_LEVEL).high
-    down, up = (replace(student, se=abs(x - mean.value) / widths) for x in (mean.low, mean.high))
+        return Side(t_estimate, t_estimate, mean.samples)
+    t_quantile = Estimate(0.0, 1.0, t_estimate.df).interval(CONFIDENCE_LEVEL).high
+    down, up = (
+        replace(t_estimate, se=abs(x - mean.value) / t_quantile) for x in (mean.low, mean.high)
+    )
     return Side(down, up, mean.samples)
 
 
@@ -333,9 +357,9 @@ def _select_significant_pairs(
     if not pairs:
         return []
     rows = [cell.row for cell in cells]
-    shown = figures.choose_summary_figures(rows)
-    defaults = compared_measures.choose_measures(rows, shown, has_misses=False)
-    columns = chosen_metrics.choose_columns(rows, shown, defaults)
+    summary_figures = figures.choose_summary_figures(rows)
+    defaults = compared_measures.choose_measures(rows, summary_figures, has_misses=False)
+    columns = chosen_metrics.choose_columns(rows, summary_figures, defaults)
     measure = next(each for each in columns if each.figure.metric == metric)
     in_table = baseline_choice.find_pairs(grid, cells, lambda _: 0)
     family = in_table if all(pair in in_table for pair in pairs) else pairs
@@ -358,8 +382,8 @@ def _evaluate_protocol(
     worst = _find_worst_pair(failing or pairs, bound)
     obstacle = worst.obstacle
     notes = [*worst.notes, *_describe_coverages([worst] if failing else pairs, bound.metric)]
-    lacking = failing if not refuting and all(pair.lacks_runs for pair in failing) else []
-    [verdict] = decide([_make_finding(pairs, worst, lacking, among, kind, notes)], {})
+    needing_runs = failing if not refuting and all(pair.lacks_runs for pair in failing) else []
+    [verdict] = decide([_make_finding(pairs, worst, needing_runs, among, kind, notes)], {})
     reasons = [f"it holds {_name_pairs(supporting)}"] if supporting and failing else []
     if obstacle:
         return replace(verdict, reasons=(obstacle.reason, *reasons)), obstacle.remedy
@@ -375,11 +399,13 @@ def _evaluate_protocol(
     elif change and bound.is_met_by(low) == bound.is_met_by(high):
         reasons.insert(0, _NOT_SIGNIFICANT if low < high else _NO_VARIANCE)
     if failing or len(pairs) == 1:
-        shown = _describe_ratio(worst.ratio.value, Interval(low, high), factor, worst.where)
+        ratio_text = _describe_ratio(worst.ratio.value, Interval(low, high), factor, worst.where)
     else:
-        shown = _describe_range(pairs, factor, _list_sizes(pairs))
-    verdict = replace(verdict, low=low, high=high, level=level, shown=shown, more_runs=0)
-    return replace(verdict, reasons=tuple(reasons), refutation=shown if refuting else ""), change
+        ratio_text = _describe_range(pairs, factor, _list_sizes(pairs))
+    verdict = replace(verdict, low=low, high=high, level=level, shown=ratio_text, more_runs=0)
+    return replace(
+        verdict, reasons=tuple(reasons), refutation=ratio_text if refuting else ""
+    ), change
 
 
 def _make_finding(
@@ -390,8 +416,9 @@ def _make_finding(
     kind: str,
     notes: Sequence[str],
 ) -> Finding:
-    """Joins the tests of one protocol's pairs. The `worst` pair gives the measured ratio, and the
-    `lacking` ones are open only for lack of runs."""
+    """Combines the tests of one protocol's pairs into one test result. The `worst` pair gives the
+    measured ratio, and the `lacking` ones are open only for lack of runs. `among` counts the pairs
+    of all protocols. The result's `blocks` are the reasons why no verdict can be given."""
     cells = [*_index_cells(pairs).values()]
     first, bound = cells[0], Bound(**cells[0].entry["claim"])
     [(_, factor)] = list_limits(bound)
@@ -435,7 +462,7 @@ def _make_finding(
 
 
 def _index_cells(pairs: Sequence[_Pair]) -> dict[tuple[int, str], Evidence]:
-    """Returns the cells of some pairs by index and name, because each trial of a sweep numbers its
+    """Returns the cells of some pairs by index and name, because each point of a sweep numbers its
     cells from 0. A cell in several pairs is taken at its latest look."""
     latest: dict[tuple[int, str], Evidence] = {}
     for cell in (cell for pair in pairs for cell in pair.cells):
@@ -452,8 +479,8 @@ def _list_sizes(pairs: Sequence[_Pair]) -> list[int]:
 def _split_pairs(
     pairs: Sequence[_Pair], among: int
 ) -> tuple[list[_Pair], list[_Pair], list[_Pair]]:
-    """Returns three lists: the supporting, the refuting and the failing pairs. Failing are the
-    refuting pairs or, if there are none, all pairs that do not support the claim."""
+    """Returns three lists: the supporting, the refuting and the failing pairs. The failing pairs
+    are the refuting ones or, if there are none, all pairs that do not support the claim."""
     supporting = [
         pair for pair in pairs if ratio_tests.join_tests([pair.test], among).p_support <= ALPHA
     ]
@@ -479,11 +506,14 @@ def _describe_coverages(pairs: Sequence[_Pair], metric: str) -> list[str]:
     gaps = {}
     for pair in pairs:
         rows = [cell.row for cell in pair.cells if figures.has_result(cell.row)]
-        shown = choose_coverage(rows)
-        if shown.topic and rows[1:] and not traits(metric).is_share:
-            own, other = (100 * shown.share(row) for row in rows)
+        coverage = choose_coverage(rows)
+        # `topic` is the kind of result, and is None if the rows measure no coverage.
+        if coverage.topic and rows[1:] and not traits(metric).is_share:
+            own, other = (100 * coverage.share(row) for row in rows)
             noun = (
-                "failure reports made" if shown.topic is figures.FAILURE_DETECTION else "coverage"
+                "failure reports made"
+                if coverage.topic is figures.FAILURE_DETECTION
+                else "coverage"
             )
             own_percent = figures.format_part_of_whole(own, 100)
             other_percent = figures.format_part_of_whole(other, 100)

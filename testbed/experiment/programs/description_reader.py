@@ -107,7 +107,8 @@ KEYS: Mapping[str, tuple[str, str]] = {
     "counts": ("texts", "[counts] sent = 'sent (?P<count>\\d+)'"),
     "patterns": ("texts", "[patterns] delivered = 'got (?P<id>\\S+)'"),
 }
-"""The type of each key, and an example for error messages. "words" is a list of strings."""
+"""The type of each key, and an example for error messages. "words" is a list of strings. The types
+"commands", "texts" and "settings" are tables of such lists, of strings, and of scalar values."""
 _ALLOWED_VALUES = (
     OptionInfo("speaks", str, "", choices=(MAELSTROM,)),
     OptionInfo("wires", str, choices=MAELSTROM_TRANSPORTS),
@@ -281,15 +282,16 @@ def _check_placeholders(source: str, program: Program) -> None:
         "tell": _MULTICAST_PLACEHOLDERS,
         "each_peer": _PEER_PLACEHOLDERS,
     }
-    for key, each in program.list_templates():
-        _check_template(source, key, each, {**known, **extra_placeholders.get(key, {})})
+    for key, template in program.list_templates():
+        _check_template(source, key, template, {**known, **extra_placeholders.get(key, {})})
         for wrong, right in PEERS_BY_PORT.items() if program.base_port else ():
-            if wrong in each:
+            if wrong in template:
                 raise UsageError(
                     f"{source}: {key}: {wrong} refers to the node itself, because base_port gives "
                     f"each node a different port; write {right}"
                 )
-    has_id = any("{id}" in each for each in program.multicast or (program.tell,))
+    # A multicast is started by the command `multicast`, or by sending the text `tell` as input.
+    has_id = any("{id}" in template for template in program.multicast or (program.tell,))
     if not has_id and "sent" not in program.patterns:
         key = "multicast" if program.multicast else "tell"
         raise UsageError(f"{source}: {key} has no {{id}}, which identifies a delivery; add it")
@@ -302,7 +304,7 @@ def _check_template(source: str, key: str, words: str, known: Mapping[str, objec
         raise UsageError(
             f"{source}: {key}: a single brace in {words!r}; write {{{{ or }}}} for a brace"
         ) from None
-    for _, name, form, conversion in fields:
+    for _, name, format_spec, conversion in fields:
         if name is None:
             continue
         if name in _PEER_PLACEHOLDERS and name not in known:
@@ -314,7 +316,7 @@ def _check_template(source: str, key: str, words: str, known: Mapping[str, objec
             raise UsageError(
                 f"{source}: {key}: unknown placeholder {{{name}}}; {suggest_names(name, known)}"
             )
-        if form or conversion:
+        if format_spec or conversion:
             raise UsageError(f"{source}: {key}: {words!r}: write {{{name}}} alone")
 
 

@@ -1,4 +1,4 @@
-"""Defers the evaluation and the plots of a save until they are needed.
+"""Defers the evaluation and plots of a *save* (a call of `Gossip.save`) until they are needed.
 
 Plots take seconds, and evaluation takes longer with each saved configuration, so a loop of saves
 would spend most of its time on files that the next save replaces. A deferred save is completed when
@@ -29,8 +29,8 @@ from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import finish
 
 IMMEDIATE_SAVES = 8
-"""This many saves without plots are evaluated immediately, so that a short script can open all
-files by their paths. Each evaluation takes a few tenths of a second."""
+"""The first saves without plots, up to this number, are evaluated immediately, so that a short
+script finds all result files on disk. Each evaluation takes a few tenths of a second."""
 
 _drawn: set[Path] = set()
 """The run directories whose plots this process has drawn."""

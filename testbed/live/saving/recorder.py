@@ -1,8 +1,9 @@
-"""Records the routers' load from the start of a gossip, for the table `recording`.
+"""Records the routers' load over time, for the table `recording` of a script's result.
 
-The recorder has no thread and no clock: the monitor passes it readings with the session's time. An
-interval is one round. Whenever there are more than `MAX_INTERVALS`, their length doubles, so the
-memory and the time of a save are bounded.
+A recording covers one *gossip*, which begins with a call of `start_gossip`. The recorder has no
+thread and no clock: its caller passes in counter readings with the time on the agents' clock. The
+interval between stored readings is one round at first. It doubles whenever there are more than
+`MAX_INTERVALS` intervals, which limits the memory use and the time that `Gossip.save` takes.
 """
 
 from collections.abc import Collection, Sequence
@@ -19,19 +20,20 @@ lazy from topologies.graph import Graph
 lazy from topologies.model.link_levels import group_routers_by_level
 
 MAX_ROUTERS = 36
-"""In a larger network, only the routers that count the core's load are recorded. A plot cannot tell
-more lines apart."""
+"""In a larger network, only the routers that count the core's load are recorded. A plot with more
+lines would be unreadable."""
 
 
 class Reading(NamedTuple):
     time_ns: int
     totals: NDArray[np.int64]
-    """A row for each router: its packets and bytes so far, and its part of the core's."""
+    """A row for each router, with four cumulative counts: its packets and bytes, and the packets
+    and bytes that it contributes to the core's load."""
 
 
 @dataclass(frozen=True)
 class Recording:
-    """What a save stores of one gossip, apart from its runs."""
+    """The load and the network changes of one gossip, which `Gossip.save` stores with its runs."""
 
     levels: dict[str, int | None]
     """The level of each recorded router. It is None if the network has no core."""
@@ -39,7 +41,7 @@ class Recording:
     readings: Sequence[Reading]
     changes: Sequence[Change]
     lateness: str
-    """How far the machine fell behind. Empty if it kept up."""
+    """A text that says how far the emulation fell behind real time. Empty if it kept up."""
 
 
 class Recorder:
@@ -48,8 +50,10 @@ class Recorder:
     def __init__(self, graph: Graph, counted: Collection[str], round_s: float) -> None:
         """`counted` names the routers and switches that have counters."""
         self._has_core = bool(graph.cores) and all(name in counted for name in graph.cores)
+        # The keys of `graph.numbers` are the names of all routers.
         names = [name for name in graph.numbers if name in counted]
         if len(names) > MAX_ROUTERS:
+            # At a detour router, a packet may return to the core, which affects the core's count.
             names = [name for name in names if name in graph.cores or name in graph.detour_routers]
         level_by_name = {}
         for level, routers in enumerate(group_routers_by_level(graph)):
@@ -57,6 +61,7 @@ class Recorder:
         self._levels = {name: level_by_name.get(name) for name in names}
         self._rows = {name: row for row, name in enumerate(names)}
         self._places = [graph.places[name, name] for name in names]
+        """The row of each recorded router in `Load.amounts`."""
         self._round_ns = self._interval_ns = round(round_s * 1e9)
         self._readings: list[Reading] = []
 
@@ -93,6 +98,7 @@ class Recorder:
     def _make_reading(self, time_ns: int, load: Load) -> Reading:
         totals = np.zeros((len(self._rows), 4), np.int64)
         amounts = load.amounts[self._places]
+        # Add the packets and bytes with application data to those without.
         totals[:, :2] = amounts[:, :2] + amounts[:, 2:4]
         for count in load.core:
             totals[self._rows[count.router], 2:] += count.packets, count.bytes

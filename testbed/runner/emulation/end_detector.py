@@ -59,7 +59,8 @@ class EndDetector:
         activity = self._session.activity(replicate.order.run)
         fault_state = self._fault_injector.state
         sending_nodes = activity.busy - fault_state.failed
-        # A paused node may still resume, and react to the messages in its queue.
+        # A paused node may still resume, and react to the messages in its queue. `playback` is the
+        # schedule of the run's faults, which says whether a recovery is still to come.
         if sending_nodes or fault_state.holds_messages(self._fault_injector.playback):
             return False
         if self._has_queues and self._session.shaping.held():  # packets are still queued

@@ -1,9 +1,9 @@
 """Runs the networks of an experiment with `clock = "skip"` at the same time, each in its own lab.
 
-A *lab* is a set of private Linux namespaces. In virtual time, a busy processor cannot change the
-result, and one network keeps only one processor busy. Each network numbers its runs as if the
-earlier networks had run before it, and checkpoints are read in the order of their runs. So the
-tables equal a serial run's tables.
+A *lab* is a set of private Linux namespaces. In virtual time, CPU contention cannot change the
+result, and one network uses only one CPU core. Each network numbers its runs as if the earlier
+networks had run before it, and checkpoints (the saved results of finished cells) are read in the
+order of their runs. So the tables are the same as if the networks had run one after another.
 
 Because run numbers are fixed in advance, a finished cell never waits in memory for an earlier
 network. A retried cell gets run numbers above all planned ones.

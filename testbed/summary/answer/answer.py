@@ -1,8 +1,9 @@
 """The record of a result's tables and sentences, from which the screen, pages and JSON are made.
 
 The *headline* is the whole result in prose, as JSON and the Python API return it. A *measure* is a
-metric that has a column in the results table. A table's `lines` are its comparisons between cells,
-and an *effect* is the change of one measure in one comparison. *Pages* are the HTML reports.
+metric that has a column in the results table. A table's `lines` are its comparisons between cells.
+The headline states only the `main_lines`, and `default_lines` compare the default measures. An
+*effect* is the change of one measure in one comparison. *Pages* are the HTML reports.
 """
 
 from collections.abc import Sequence
@@ -36,7 +37,7 @@ class Answer:
     for which the experiment was run."""
 
     statements: list[Note] = field(default_factory=list)
-    """The sentences on single cells and on thresholds, which precede the comparisons."""
+    """The sentences on single cells and on the user's thresholds, which precede the comparisons."""
     tables: list[AnnotatedTable] = field(default_factory=list)
     """One table for each kind of run, such as single multicasts or saturated runs, that has several
     cells. Only a script or the prompt can save several kinds in one result."""
@@ -51,7 +52,7 @@ class Answer:
     rows: list[Row] = field(default_factory=list)
     """The rows that the headline mentions."""
     given_headline: str | None = None
-    """A finished text that replaces the headline and the statements."""
+    """A text from `with_headline` that replaces the generated headline and the statements."""
     series_verdicts: Sequence[Verdict] = ()
     """The verdicts on the user's growth rates and comparisons, which precede everything else."""
     bounds: Sequence[bound_claims.BoundSummary] = ()
@@ -77,7 +78,7 @@ class Answer:
         """The text above the table of a page. Without a table, it includes the caveats."""
         if self.given_headline is not None:
             return self.given_headline
-        # The first sentence is a page's heading, which must not hide a failure.
+        # The first sentence becomes the page's heading, so the worst verdict comes first.
         bounds = sorted(self.bounds, key=lambda each: each.worst_rank)
         sentences = make_sentences(each.sentence for each in bounds)
         sentences += make_sentences(select_texts(self.statements, Place.LINE, Place.DETAILS))

@@ -30,9 +30,12 @@ from testbed.spelling import join_words
 
 _LABEL = "faults:  "
 _MAX_FAULTS = 8
-"""A script may cause hundreds of faults, which would push the table off the screen."""
+"""The maximum number of lines. A script may cause hundreds of faults, which would push the table
+off the screen."""
 _FRACTIONS = ("at_infected", "each_round", "share", "loss_ratio", "leave_ratio")
-"""The fields of a fault that are shown as percentages."""
+"""The fields of a fault that are shown as percentages. For example, `at_infected` starts a fault
+when that fraction of the hosts has the multicast, and `each_round` is the fraction of the
+remaining hosts that the fault hits in each round."""
 
 
 class _Variant(NamedTuple):
@@ -45,7 +48,7 @@ class _Variant(NamedTuple):
 
     @property
     def spares_dead_hosts(self) -> bool:
-        """Whether its hosts are drawn from the hosts that `dead_ratio` has left."""
+        """Whether the fault selects only among the hosts that `dead_ratio` has not killed."""
         may_hit_dead = self.is_dead_ratio or self.fault.kind == "restart"
         return bool(self.cell.dead_ratio) and not may_hit_dead
 
@@ -75,6 +78,7 @@ def list_fault_sentences(cells: Sequence[Conditions], partial: str) -> list[str]
         seen: Counter[object] = Counter()
         for variant in _merge_repeats(cell):
             fault = variant.fault
+            # The keys of `field_texts` are the names of the fields that are set.
             form = fault.kind, type(fault.nodes), len(variant.times), *fault.field_texts
             key = form, variant.is_dead_ratio
             seen[key] += 1
@@ -113,10 +117,10 @@ def _describe_fault(variants: Sequence[_Variant]) -> str:
         for name in DOMAINS
         if getattr(first, name) is not None
     }
-    words = first.record.words
+    template = first.record.words
     if first.kind == "weather" and all(each.cell.is_live for each in variants):
-        words = "the script changes {changes}, {during}"  # stored as a weather fault
-    text = words.format_map(_fill_placeholders(variants, values) | values)
+        template = "the script changes {changes}, {during}"  # stored as a weather fault
+    text = template.format_map(_fill_placeholders(variants, values) | values)
     if first.reroute_s is not None:
         text += f", with new routes after {values['reroute_s']} s"
     return text
@@ -130,25 +134,25 @@ def _fill_placeholders(variants: Sequence[_Variant], values: dict[str, str]) -> 
     if first.each_round is not None:
         remaining = "the remaining hosts" if first.nodes == "all" else f"the rest of {hosts}"
         hosts, is_single = f"{values['each_round']} of {remaining}", False
-    length = _describe_duration(variants, values)
+    duration = _describe_duration(variants, values)
     at, since = _describe_start(variants, values.get("at_infected", ""))
     router = join_alternatives(each.fault.router or "" for each in variants)
     link = join_alternatives(each.fault.link or "" for each in variants)
     links = f"the {'link' if is_single else 'links'} of {hosts}"
     if link or router:
         links, is_single = f"the link {link or f'above {router}'}", True
-    s = "s" if is_single else ""
+    verb_ending = "s" if is_single else ""
     each_time = " each time" if len(variants[0].times) > 1 else ""
     return {
         "hosts": hosts,
         "links": links,
         "packets": f"packets at {router}" if router else f"packets to {hosts}",
         "is": "is" if is_single else "are",
-        "s": s,
+        "s": verb_ending,
         "es": "es" if is_single else "",
         "at": at,
-        "during": f"{since} for {length}{each_time}" if length else since,
-        "restart": f", and restart{s} {length} later" if length else "",
+        "during": f"{since} for {duration}{each_time}" if duration else since,
+        "restart": f", and restart{verb_ending} {duration} later" if duration else "",
         "period_s": f"{SLOW_PERIOD_S:g}",
         "changes": _describe_weather(variants),
     }
@@ -165,7 +169,7 @@ def _describe_duration(variants: Sequence[_Variant], values: dict[str, str]) -> 
 
 def _describe_start(variants: Sequence[_Variant], infected: str) -> tuple[str, str]:
     """Returns the start of a fault as a moment and as the beginning of a state: "at round 3" and
-    "from round 3"."""
+    "from round 3". `infected` is the formatted value of `at_infected`."""
     first = variants[0].fault
     if first.at_infected is not None:
         moment = f"when {infected} of the hosts have the multicast"
@@ -185,8 +189,8 @@ def _describe_start(variants: Sequence[_Variant], infected: str) -> tuple[str, s
     repeats = zip(*(each.times for each in variants), strict=True)
     moments = [unit.format(format_numbers(times)) for times in repeats]
     if len(moments) > MAX_VALUES or len({*moments}) < len(moments):
-        often = f"{len(moments)} times between {moments[0]} and {moments[-1]}"
-        return often, often
+        summary = f"{len(moments)} times between {moments[0]} and {moments[-1]}"
+        return summary, summary
     return f"at {join_words(moments)}", f"from {join_words(moments)}"
 
 
@@ -210,7 +214,7 @@ def _name_targets(variants: Sequence[_Variant]) -> tuple[str, bool]:
             text = join_alternatives(
                 f"({n})" if " and " in n and len(names) > 1 else n for n in names
             )
-    if first.within:
+    if first.within:  # the part of the network from which the hosts are chosen
         text += f" of {join_alternatives(each.fault.within or '' for each in variants)}"
     # `policy` says whether the fault may hit the source. A fault `follows_source` if it selects
     # hosts by their position relative to the source.

@@ -14,19 +14,21 @@ from testbed.evaluation.rows import figures, row_settings
 from testbed.records.tables import RunTables
 
 _MOST_CHANGES = 3
-"""More changes would not fit into two lines."""
+"""The maximum number of faults and link changes to list. More would not fit into two lines."""
 
 
 def describe_saves(tables: RunTables) -> Iterator[str]:
     """Yields a line with the label that all saves of a script share, one with the faults and link
     changes, and a warning if saves in one row differ significantly. Yields nothing for an
     experiment."""
+    # For each save, `runs_before` has the number of the last run that was stored before it.
     if not (runs_before := tables.manifest.get("script", {}).get("runs_before")):
         return
     cells = cell_conditions.read_conditions(tables)
     label, *other_labels = {cell.label for cell in cells.values()}
     if label is not None and not other_labels:  # then the table has no column for it
         yield f"label:   {label}"
+    # A "gossip" lasts from one call of `start_gossip` until its agents stop.
     if changes := recording.describe_changes(recording.list_gossips(tables), _MOST_CHANGES):
         yield f"changes: {changes}"
     if difference := find_differing_saves(tables, runs_before):

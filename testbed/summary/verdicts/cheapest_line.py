@@ -1,8 +1,9 @@
 """Writes the sentence that names the cheapest configuration that meets the user's thresholds.
 
-`cheapest.measures` has the cost metric that decided, followed by the load if that broke a tie. It
-is empty if only one configuration meets the thresholds. `has_open_competitor` says that a
-configuration whose verdict is still open (inconclusive) might be a better choice.
+`cheapest.measures` has the metric by which configurations were ranked, such as messages per host,
+followed by the network load if that broke a tie. It is empty if only one configuration meets the
+thresholds. `ties` names the configurations that are not significantly more expensive.
+`has_open_competitor` says that one whose verdict is still open (inconclusive) might be better.
 """
 
 from testbed.evaluation.effects.cheapest_cell import MBIT, PEAK_MBIT, Cheapest

@@ -1,10 +1,10 @@
 """Finds the runs that ended too early to tell whether they meet a limit (censored runs).
 
 The horizon is the time limit of a run. A fraction such as `residue` (the hosts that were never
-reached) is tested with its value at the horizon, which is the user's deadline. So is the cost of a
-stream whose protocol never stops. Their verdicts name the horizon. A time, or any other cost, could
-still have grown in a longer run. A run that ended before a fault does not show that the limit is
-met under that fault.
+reached) is tested with its value at the horizon, which is the user's deadline. So is the cost (such
+as the number of messages) of a stream of multicasts whose protocol never stops. Their verdicts name
+the horizon. A time, or any other cost, could still have grown in a longer run. A run that ended
+before a fault does not show that the limit is met under that fault.
 
 A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
 `bound.is_met_by(x)` says whether x meets them. In `rows`, `censored` marks a run that was stopped
@@ -34,7 +34,9 @@ _REPORT_KINDS = {
     "seconds_to_goodbye": LEFT,
     "seconds_to_return": JOINED,
 }
-"""For a failure detector's time, the kind of membership report that ends it."""
+"""For each time that a failure detector needs, the kind of membership report that ends it. The
+times of conviction, goodbye and return last until all correct nodes have reported that a node has
+failed, left or come back."""
 _TO_LAST_NOTICE = ("noticed", "seconds_to_last_notice")
 """Metrics that can grow until every host has noticed a failure."""
 SENDS_TO_ALL = "sends_to_last_infection"
@@ -106,20 +108,28 @@ def find_lower_limits(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd
     if bound.metric in _TO_LAST_NOTICE:
         waited_s = run.map(membership.compute_seconds_waited(tables, FAILED))
         waiting = waited_s.notna() & (rows["noticed"] < 1)
-        early = values.where(waiting & run.map(outcomes.ended_before_horizon(tables)))
-        return early.mask(values == math.inf, waited_s)
+        unfinished_values = values.where(waiting & run.map(outcomes.ended_before_horizon(tables)))
+        return unfinished_values.mask(values == math.inf, waited_s)
     observed = _count_observed_time(bound.metric, rows, tables)
     if bound.metric == SENDS_TO_ALL:
+        # `traffic_to_last` counts the messages per host until the last delivery.
         observed = rows["traffic_to_last"] * run.map(played_faults.count_started_hosts(tables))
-    grows = (rows["censored"] > 0) & (bound.metric in _TO_LAST_DELIVERY)
-    grows |= cost_period.is_cut_short(rows) & _is_total(bound.metric)
+    could_grow = (rows["censored"] > 0) & (bound.metric in _TO_LAST_DELIVERY)
+    # A cost "is cut short" if the horizon ended the counting of messages.
+    could_grow |= cost_period.is_cut_short(rows) & _is_total(bound.metric)
     if bound.metric == EARLY_SENDS:
         early_rounds = rows["nodes"].map(lambda nodes: round_limit(1.0, nodes))
         is_stopped = cost_period.is_cut_short(rows) | (rows["censored"] > 0)
-        grows = is_stopped & (run.map(outcomes.tabulate_outcomes(tables)["rounds"]) < early_rounds)
+        could_grow = is_stopped & (
+            run.map(outcomes.tabulate_outcomes(tables)["rounds"]) < early_rounds
+        )
     unfinished = (values == math.inf) & (rows["died_out"] == 0)
-    longer = observed + 1e-6  # a run that is unfinished after 9 rounds violates "at most 9"
-    return values.where(grows).mask(unfinished, count_from_start(bound.metric, longer, rows))
+    just_above_observed = (
+        observed + 1e-6
+    )  # a run that is unfinished after 9 rounds violates "at most 9"
+    return values.where(could_grow).mask(
+        unfinished, count_from_start(bound.metric, just_above_observed, rows)
+    )
 
 
 def count_from_start(
@@ -150,6 +160,7 @@ def _count_observed_time(metric: str, rows: pd.DataFrame, tables: RunTables) -> 
 
 
 def _is_total(metric: str) -> bool:
+    """Returns whether a metric is a count that grows as long as hosts send."""
     return display(metric).cost or metric in _OTHER_TOTALS
 
 
@@ -166,6 +177,7 @@ def find_time_limits(metric: str, rows: pd.DataFrame, tables: RunTables) -> list
     if has_lower_limit or traits(metric).is_infinite_if_missed:
         return []
     run = rows["run"]
+    # `cost_period.is_total` marks the runs whose protocol had stopped sending by itself.
     is_stopped = ~run.map(outcomes.ended_before_horizon(tables)) & ~cost_period.is_total(rows)
     is_stopped &= run.map(outcomes.tabulate_outcomes(tables)["ended"]) != outcomes.FIXED_DURATION
     if _is_total(metric):

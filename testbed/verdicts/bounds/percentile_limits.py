@@ -56,27 +56,50 @@ def evaluate_percentile(
     earliest_s = latencies["at_least_s"] - polling.find_waits(tables, bound.metric, runs)
     omitted_s = omitted_delay.find_omitted_delays(tables, bound.metric, runs)
     latest_s = latencies["seconds"] + omitted_s
-    if_early, if_late = _flag_violations(bound, earliest_s), _flag_violations(bound, latest_s)
-    surely, possibly = if_early & if_late, if_early | if_late
+    violates_if_early, violates_if_late = (
+        _flag_violations(bound, earliest_s),
+        _flag_violations(bound, latest_s),
+    )
+    is_certain_violation, is_possible_violation = (
+        violates_if_early & violates_if_late,
+        violates_if_early | violates_if_late,
+    )
     due = runs.groupby(runs).size()
     capacity = _count_capacity(cell.cells[0], due.index, tables)
-    least = _score_runs(surely.astype(int).groupby(runs).sum(), due, allowed, capacity)
-    most = _score_runs(possibly.astype(int).groupby(runs).sum(), due, allowed, capacity)
+    best_scores = _score_runs(
+        is_certain_violation.astype(int).groupby(runs).sum(), due, allowed, capacity
+    )
+    worst_scores = _score_runs(
+        is_possible_violation.astype(int).groupby(runs).sum(), due, allowed, capacity
+    )
     value = compute_percentile(latencies["seconds"].to_numpy(), fraction)
     lowest = compute_percentile(latencies["at_least_s"].to_numpy(), fraction)
-    amount = " to ".join(dict.fromkeys(f"{100 * each.mean():.3g}%" for each in (surely, possibly)))
+    amount = " to ".join(
+        dict.fromkeys(
+            f"{100 * each.mean():.3g}%" for each in (is_certain_violation, is_possible_violation)
+        )
+    )
     violations = f"{amount} of the deliveries were {'earlier' if bound.most is None else 'later'}"
     measured = Estimate(value if value == lowest else math.nan, math.nan)
     finding = replace(finding, measured=measured, blocks=(), refutation=violations)
     fraction_bound = Bound(bound.metric, most=allowed)
     tested, change = means.evaluate_values(
-        finding, fraction_bound, cell, tables, most, most - least, Interval(0.0, 1.0)
+        finding,
+        fraction_bound,
+        cell,
+        tables,
+        worst_scores,
+        worst_scores - best_scores,
+        Interval(0.0, 1.0),
     )
     tested = replace(tested, details=(), notes=(*tested.notes, violations))
-    is_unknown = surely.mean() < possibly.mean() and surely.mean() <= allowed <= possibly.mean()
+    is_unknown = (
+        is_certain_violation.mean() < is_possible_violation.mean()
+        and is_certain_violation.mean() <= allowed <= is_possible_violation.mean()
+    )
     if tested.p_refute <= ALPHA or not is_unknown:
         return tested, change
-    unknown = latencies[if_early != if_late]
+    unknown = latencies[violates_if_early != violates_if_late]
     if omitted_s.any() and np.isfinite(unknown["seconds"]).all():
         flaw = IGNORED_RATES
     else:
@@ -91,14 +114,15 @@ def _score_runs(
 
 
 def _count_capacity(cell: Conditions, runs: pd.Index[int], tables: RunTables) -> float:
-    """Returns the most deliveries that a run of the cell can have, including runs that are unlike
-    the recorded `runs`. It leaves out the hosts that every run lacks."""
+    """Returns the most deliveries that any run of the cell could have, not only the recorded
+    `runs`. Hosts that would be dead or unreachable in every run are not counted."""
     multicasts = arrival_times.count_multicasts(tables)[runs]
     # If the network is partitioned, a source can reach at most the hosts of the largest side.
     possible = multicasts * played_faults.count_largest_side(tables)[runs]
     if possible.nunique() == 1 and not _may_spare_a_run(cell):
         return float(possible.max())
     hosts = cell.nodes
+    # `dead_ratio` is the fraction of hosts that are killed at the start.
     if cell.dead_ratio and not any(fault.kind == "restart" for fault in cell.faults):
         hosts -= math.floor(cell.dead_ratio * cell.nodes)
     planned = cell.run.senders(hosts) * cell.run.messages if cell.run.kind == "stream" else 1
@@ -109,10 +133,12 @@ def _may_spare_a_run(cell: Conditions) -> bool:
     """Returns whether a fault may reduce the number of expected deliveries in most runs, but not in
     a rare one. That is so if it may kill a stream's source at random, or may not occur at all."""
     for fault in cell.faults:
-        # With the `policy` "any", a fault on nodes (not `acts_on_packets`) may hit a source.
+        # With the `policy` "any", a fault on nodes (not `acts_on_packets`) may hit a source. One
+        # that `follows_source` selects its nodes relative to the source, and not at random.
         may_stop_source = fault.policy == "any" and not fault.record.acts_on_packets
         if cell.run.kind == "stream" and may_stop_source and not fault.follows_source:
             return True
+        # A fault with `at_infected` begins only if that fraction of the hosts gets the multicast.
         if fault.may_be_absent or fault.at_infected is not None:
             return True
     return False

@@ -1,8 +1,8 @@
 """Selects the sample of runs for each verdict on a numeric limit.
 
-Cells with equal conditions are pooled, except for a mean, because each cell has its own interval in
-the results table. A script can save several kinds of run under equal conditions, such as single
-multicasts and streams, and these are never pooled.
+Cells with equal conditions are pooled. A limit on a mean is the exception, because each cell has
+its own confidence interval in the results table. A script can save several kinds of run under equal
+conditions, such as single multicasts and streams, and these are never pooled.
 
 A `Bound` is a parsed claim, and `bound.mean` says that it limits a mean. A `ComparableRuns` has the
 runs of one protocol under one set of conditions, with their measurements in `rows` and their
@@ -26,6 +26,7 @@ from testbed.verdicts.selection import ComparableRuns, arm_rows, group_into_arms
 
 def list_cells(tables: RunTables) -> list[ComparableRuns]:
     """Returns the runs of each protocol, size and set of conditions."""
+    # As in a clinical trial, an arm is one protocol under one set of conditions, at all sizes.
     runs = arm_rows(metrics.per_run(tables), tables, 0)
     cells = []
     for protocol in runs["protocol"].unique():
@@ -47,6 +48,7 @@ def select_samples(
     samples = {}
     for cell in cells:
         for sample in _split_by_kind(bound, cell, tables):
+            # `per_run` says that the claim limits a load in single runs, instead of its mean.
             samples[get_cell_index(sample)] = (
                 _add_load(sample, bound.metric, tables) if bound.per_run else sample
             )
@@ -54,8 +56,8 @@ def select_samples(
 
 
 def _add_load(sample: ComparableRuns, metric: str, tables: RunTables) -> ComparableRuns:
-    """Returns the sample with a column for a load. Only runs that the routers counted alone have a
-    value."""
+    """Returns the sample with a column for a load. The routers count packets per batch of
+    simultaneous runs, so a run has a value only if it was alone in its batch."""
     batches = metrics.per_batch(tables).reindex(columns=["first_run", metric])
     by_run = batches[single_runs.is_counted_alone(tables)].groupby("first_run")[metric].mean()
     return replace(sample, rows=sample.rows.assign(**{metric: sample.rows["run"].map(by_run)}))
@@ -67,6 +69,7 @@ def _split_by_kind(bound: Bound, arm: ComparableRuns, tables: RunTables) -> list
     kind = arm.rows["conditions"].map(lambda cell: cell.run.kind)
     groups = (rows for _, rows in arm.rows.groupby("cell" if bound.mean else kind))
     parts = [replace(arm, rows=rows, cells=(rows["conditions"].iloc[0],)) for rows in groups]
+    # A protocol that was added only for comparison with a user's program is normally not tested.
     baseline = cell_obstacles.get_program_baseline(tables)
     parts = [part for part in parts if cell_choice.is_about(bound, part.cells[0], baseline)]
     with_metric = [part for part in parts if _has_metric(bound, part, tables)]
@@ -100,7 +103,7 @@ def _get_kind(part: ComparableRuns) -> str:
 
 def _has_metric(bound: Bound, part: ComparableRuns, tables: RunTables) -> bool:
     rows, is_void = part.rows, False
-    if bound.metric not in rows:  # the routers count it
+    if bound.metric not in rows:  # it is a load, which is measured per batch
         batches = metrics.per_batch(tables)
         rows = batches[batches["cell"].isin(rows["cell"])]
         is_void = bool(rows["voided"].any())  # void batches may lack values, but get a verdict

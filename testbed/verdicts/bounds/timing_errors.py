@@ -20,7 +20,8 @@ LATENESS_METRICS = {
     "median_stable_latency": "median_stable_lateness",
     "max_stable_latency": "max_stable_lateness",
 }
-"""For a latency, the metric that measures how much of it the testbed added."""
+"""For each latency of a program for the Maelstrom test tool, the metric that measures how much of
+it the testbed added. A stable latency is the time after which all reads return a multicast."""
 
 
 def find_lateness(metric: str, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
@@ -41,8 +42,8 @@ def find_decisive_lateness(bound: Bound, rows: pd.DataFrame, tables: RunTables) 
 
 
 def may_cross_with_rates(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[bool]:
-    """Returns for each run whether the rates that virtual time ignores may move its value across
-    the limit."""
+    """Returns for each run whether its value could cross the limit if virtual time did not ignore
+    the delay of the links' rate limits."""
     omitted = omitted_delay.find_omitted_delays(tables, bound.metric, rows["run"])
     return _spans_limit(bound, rows[bound.metric], rows[bound.metric] + omitted)
 
