@@ -95,9 +95,10 @@ class Cell:
     is still spreading. Saturated runs miss that load, because every host starts with the
     message. It is empty for other kinds of run."""
     first_looks: tuple[tuple[str, int], ...] = ()
-    """The user's claims, each with the number of runs at its first test; empty if the user has
-    chosen the runs. A saturated cell tests at least its planned runs, whose number depends on the
-    engine. See `testbed.verdicts.bounds.looks`."""
+    """The user's claims that are tested repeatedly as runs are added (each test is a *look*), with
+    the number of runs in each claim's first test. It is empty if the user has set the number of
+    runs. With saturated runs, the first test includes at least all runs that were planned, and
+    emulation and simulation plan different numbers. See `testbed.verdicts.bounds.looks`."""
     label: str | float | None = None
     """The label that a script gave to these runs in `Gossip.save`."""
 
@@ -203,6 +204,7 @@ def _build_cached(
     """Builds a topology. `_file_version` is only part of the cache key, so that an edited file is
     built again."""
     values = dict(parameters)
+    # For a built-in topology, a stored cell must get the same core and host groups as when it ran.
     with nullcontext() if catalog.is_file(topology) else rule_version.use_stored_grouping(values):
         try:
             return catalog.build(topology, hosts=nodes, loss_ratio=loss_ratio, **values)

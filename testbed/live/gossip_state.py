@@ -1,4 +1,8 @@
-"""The internal state of a `testbed.Gossip`: its settings, its agents and its rumors."""
+"""The internal state of a `testbed.Gossip`: its settings, its agents and its rumors.
+
+Each rumor is one `Run` of the agents. `Spread` is the user's handle on a rumor, and `Rumor` is that
+handle's internal state. The controller's `monitor` records the runs' events and packet counts.
+"""
 
 import atexit
 import itertools
@@ -36,7 +40,7 @@ _DIED_OUT_ROUNDS = RunSettings().horizon_rounds
 
 
 class GossipState:
-    """What the methods of `testbed.Gossip`, its plot, its saves and the prompt share.
+    """The state that is shared by the methods of `testbed.Gossip` and the interactive prompt.
 
     The constructor only checks the settings, so that a rejected `start_gossip` leaves the earlier
     agents running. `start` then starts the new agents, and creates `controller` and `measurer`.
@@ -141,7 +145,8 @@ class GossipState:
         return spreads
 
     def _end_finished_runs(self) -> None:
-        """Ends `detector_run`, and the rumors that have reached all live hosts or died out."""
+        """Ends `detector_run`, and the rumors that have reached all live hosts (`run.end` is set)
+        or died out."""
         monitor = self.controller.monitor
         silent_rounds = max(_DIED_OUT_ROUNDS, _DIED_OUT_S / self.order.round_s)
         gossiping = monitor.list_gossiping_runs(silent_rounds)
@@ -180,7 +185,8 @@ class GossipState:
             self.controller.end_runs([each.run for each in rumors if each.run in monitor.running])
 
     def measure_spread(self, repeats: int, source: Any) -> list[Spread]:
-        """Implements `Gossip.measure_spread`."""
+        """Spreads `repeats` rumors, and returns them. Rumors during which the machine fell behind
+        are discarded and repeated, with fewer of them running at the same time."""
         controller = self.controller
         concurrency = controller.choose_concurrency()
         first, discarded = len(self.spreads), 0

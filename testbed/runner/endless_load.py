@@ -60,7 +60,8 @@ def _is_users_protocol_in_real_time(replicate: Replicate) -> bool:
 
 def _does_simulation_stall(replicate: Replicate) -> bool:
     """Simulates a run without its faults, and returns whether endless events at one instant keep
-    the clock from advancing. A protocol that fails or hangs is left to the emulated run."""
+    the clock from advancing. A protocol that fails or hangs gives False, because the
+    emulated run reports such errors."""
     order, network = replicate.order, Network(replicate.cell.graph())
     arguments = order._arguments(signature(Simulation).parameters)
     arguments["sources"] = order.sources if order.messages else []
@@ -74,6 +75,7 @@ def _does_simulation_stall(replicate: Replicate) -> bool:
             return True
         return False
 
-    # In this process, the protocol could change the variables of a script's modules.
+    # Simulate in a child process, so that the protocol cannot change the globals of the user's
+    # script.
     answer = dry_run.read_from_child(simulate)
     return bool(answer and pickle.loads(answer))

@@ -1,4 +1,4 @@
-"""Checks that each datagram of a session was received, or dropped for a known reason.
+"""Checks that each datagram in an emulated network was received, or dropped for a known reason.
 
 Loss is *unplanned* if neither a link's loss ratio nor a fault explains it. The kernel's counts
 agree with each other only while no datagram is in flight, so the network is drained before they are
@@ -66,10 +66,14 @@ class Accounting:
         listen: Callable[[float], None],
         wait_until: Callable[[float], None],
     ) -> None:
-        """`death_counts` has the number of deaths of each node's agent, and `active_runs` holds the
-        runs in progress; the session updates both. `read_fault_drops` returns the counts of packets
-        that faults have dropped. `listen` and `wait_until` receive the agents' reports during
-        waits, so that no agent blocks."""
+        """`fleet` controls the processes that run the agents or external programs. It
+        `is_silent_between_runs` with agents, but not with programs, which may send at any time.
+
+        `death_counts` says how often each node's agent was killed, and `active_runs` holds the runs
+        in progress; the caller updates both. `read_fault_drops` returns the counts of packets that
+        faults have dropped. `listen` and `wait_until` receive the agents' reports during waits, so
+        that no agent blocks.
+        """
         self._net = net
         self._graph = graph
         self._fleet = fleet
@@ -104,7 +108,7 @@ class Accounting:
         if self._fleet.is_silent_between_runs:
             self.drain()
             self._unplanned_loss.mark_losses(self.read_kernel_counts(), self._death_counts)
-        self._shaping.late_ms()  # reading the links' lateness resets it
+        self._shaping.late_ms()  # resets the record of how late the links delivered packets
         self._drain_error_at_mark = self._drain_error
 
     def is_lossless(self) -> bool:
@@ -126,7 +130,7 @@ class Accounting:
 
     def mark_links_up(self) -> None:
         """Records that no fault holds a link down any more, so that further loss on those links
-        counts as unplanned."""
+        counts as unplanned. `unplugged` has the hosts and routers at the ends of those links."""
         if self._unplanned_loss.unplugged and self._fleet.is_silent_between_runs:
             self.drain()
             self._unplanned_loss.mark_losses(self.read_kernel_counts(), self._death_counts)
@@ -135,7 +139,7 @@ class Accounting:
     def finish(self, trace: Path, end_agents: Callable[[], None]) -> tuple[list[str], int]:
         """Drains the network, calls `end_agents`, and compares the agents' counts in `trace` with
         the kernel's. Returns the errors, and the number of datagrams that were sent."""
-        if isinstance(self._counters, PortCounters):
+        if isinstance(self._counters, PortCounters):  # external programs are counted by port
             final_counts = self._read_while_paused()
             end_agents()
             datagrams_sent = sum(host.sent for host in final_counts.hosts.values())
@@ -177,6 +181,7 @@ class Accounting:
             causes = [
                 f"{mismatch}, probably because {reason}" for reason in likely_causes
             ] or differences
+        # Compare the achieved loss with the configured ratio, on links whose drops are independent.
         loss_ratio_errors = achieved_loss.describe_wrong_ratios(
             self._shaping.by_ratio(independent=True)
         )
@@ -207,7 +212,7 @@ class Accounting:
         )
         sources = self._net, self._graph, self._counters, self._shaping
         counts = kernel_counts.read(*sources, fault_drops, self._multicast, loopback_counts)
-        if self._has_large_messages:
+        if self._has_large_messages:  # `room` is the most datagrams that an agent's socket holds
             return replace(counts, room=kernel_counts.socket_capacity(LARGE_BUFFER_BYTES))
         return counts
 

@@ -2,7 +2,11 @@
 
 An open claim is an inconclusive one. A result's *steps* are the arguments of the command that
 created it, and of each later command that extended it (`--extend`). In these arguments,
-`PLACEHOLDER` stands for the folder with the stored copies of the user's files.
+`PLACEHOLDER` stands for the folder with the stored copies of the user's files. The manifest's
+"later_claims" are claims that the user stated after the runs.
+
+A `Change` says what to do differently: new `settings`, another `experiment`, or a new `claim`. If
+the experiment stays the same, `replaces` names the open claim that the new one replaces.
 """
 
 import os
@@ -48,8 +52,12 @@ def write_command(
     results = {} if folder == "results" else {"results": folder}
     steps = manifest["arguments"]
     name = change.experiment or _resolve_placeholder(steps[0]["name"], run_dir, manifest)
-    only_adds = change.settings and change.settings.keys() <= {"nodes", "repeats"}
-    if (only_adds or change.adds_cells) and not change.claim and origin.can_extend(manifest):
+    adds_sizes_or_runs = change.settings and change.settings.keys() <= {"nodes", "repeats"}
+    if (
+        (adds_sizes_or_runs or change.adds_cells)
+        and not change.claim
+        and origin.can_extend(manifest)
+    ):
         arguments = {"extend": shorten_path(run_dir), **change.settings, **results}
         return f"{change.action}: {_write_extension(verb, name, arguments, manifest)}"
     settings = merge_sizes(change, rows, always=len(steps) > 1) | results
@@ -61,18 +69,23 @@ def write_command(
 
 
 def write_validation(run_dir: Path, manifest: Mapping[str, Any], standing: Standing) -> str:
-    """Returns the validation that decides a built-in claim for the user's protocol, under the
-    result's conditions. It is "" unless the claim is open only for lack of runs, which a
-    validation adds."""
+    """Returns the `testbed validate` command that decides a built-in claim for the user's protocol,
+    under the result's conditions. It is "" unless the claim is open only for lack of runs, which
+    that command adds.
+
+    `standing` is the claim's overall result. Its `word` is the verdict, `own` is the name of the
+    user's protocol, and `failed` has the verdicts on the parts that are refuted or open. A part is
+    `blocked` if its runs are unusable.
+    """
     steps = manifest.get("arguments", ())
     if standing.word != IS_OPEN or standing.claim is None or not (standing.own and steps):
         return ""
     if standing.fails_a_check or any(row.blocked for row in standing.failed):
         return ""
-    subjects = standing.claim.protocols.get(steps[0]["name"], ())
+    built_in_protocols = standing.claim.protocols.get(steps[0]["name"], ())
     protocols = _collect_arguments(steps, "protocols")
     files = [each for each in protocols if each.endswith(f"/{standing.own}.py")]
-    if len(subjects) != 1 or not files or not _fits_one_command(steps, ()):
+    if len(built_in_protocols) != 1 or not files or not _fits_one_command(steps, ()):
         return ""
     path = _resolve_placeholder(files[0], run_dir, manifest)
     settings = []
@@ -80,8 +93,15 @@ def write_validation(run_dir: Path, manifest: Mapping[str, Any], standing: Stand
         if setting.partition("=")[0].removeprefix("run.") not in ("repeats", "rounds"):
             settings.append(_resolve_placeholder(setting, run_dir, manifest))
     is_simulated = manifest["evidence"] != "emulated"
-    words = ["testbed", "validate", standing.id, "--quick", "--replace", f"{subjects[0]}={path}"]
-    keywords: dict[str, Any] = {"variant": "quick", "replace": {subjects[0]: path}}
+    words = [
+        "testbed",
+        "validate",
+        standing.id,
+        "--quick",
+        "--replace",
+        f"{built_in_protocols[0]}={path}",
+    ]
+    keywords: dict[str, Any] = {"variant": "quick", "replace": {built_in_protocols[0]: path}}
     if is_simulated:
         words.append("--simulate")
         keywords["simulate"] = True
@@ -113,8 +133,8 @@ def _list_new_options(
 ) -> list[str] | None:
     """Returns the options of a command that starts anew; None if no command can make the change."""
     steps = manifest["arguments"]
-    # Switching to a built-in experiment would drop the user's experiment file.
-    loses_file = change.experiment and PLACEHOLDER in steps[0]["name"]  # and its settings
+    # Switching to a built-in experiment would drop the user's experiment file and its settings.
+    loses_file = change.experiment and PLACEHOLDER in steps[0]["name"]
     if loses_file or not _fits_one_command(steps, settings):
         return None
     claims = manifest.get("later_claims") or _collect_arguments(steps, "expect")
@@ -125,7 +145,9 @@ def _list_new_options(
             change.claim if _states_bound(each, change.replaces, manifest, rows) else each
             for each in claims
         ]
-        if change.claim not in claims:  # the open claim is in the file, and would stay open
+        if (
+            change.claim not in claims
+        ):  # the open claim is in the experiment file, and would stay open
             return None
     words = _repeat_options(run_dir, manifest, change, settings)
     words += [word for claim in dict.fromkeys(claims) for word in ("--expect", claim)]

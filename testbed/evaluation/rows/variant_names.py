@@ -45,8 +45,8 @@ class _DirectoryCell:
     """The cells of its directory with its protocol and topology, itself included."""
 
     def values_by_size(self, setting: str) -> dict[Any, Any]:
-        """Returns the values that a setting has among the siblings."""
-        if setting == "network":  # its text also changes with the loss and the parameters
+        """Returns the values that a setting has among the siblings, by number of hosts."""
+        if setting == "network":  # the graph's JSON also depends on the loss and the parameters
             return {
                 (c.topology, c.nodes, c.loss_ratio, str(c.parameters)): c.settings["network"]
                 for c in self.siblings
@@ -136,6 +136,7 @@ def _find_differences(
             differing[setting] = values
     differing = _merge_live_fault_fields(differing, conditions)
     by_cell = [{name: differing[name][at] for name in differing} for at in range(len(cells))]
+    # Long values are stored as hashes, which need readable names.
     by_cell = long_values.replace_digests(by_cell, [each.parameters for each in conditions])
     return {name: [own[name] for own in by_cell] for name in differing}
 
@@ -153,9 +154,9 @@ def _list_plain_parameters(conditions: Sequence[Conditions]) -> set[str]:
 def _merge_live_fault_fields(
     differing: dict[str, list[Any]], conditions: Sequence[Conditions]
 ) -> dict[str, list[Any]]:
-    """Returns the settings with one text `faults` in place of the differing fields of faults, if
-    scripts made all cells. The `profile` (schedule of link changes) of a `weather` fault is
-    kept."""
+    """If all cells were saved from live networks (by a script or at the prompt), replaces the
+    differing fields of faults by one text, `faults`. The field `profile`, which is a schedule of
+    link changes, is kept."""
     fault_fields = {name for each in conditions for name in each.fault_settings} & differing.keys()
     if fault_fields and all(each.is_live for each in conditions):
         named_fields = {name for name in fault_fields if not name.endswith(" profile")}
@@ -165,7 +166,9 @@ def _merge_live_fault_fields(
 
 
 def _are_consistent_by_size(setting: str, one: Mapping[Any, Any], other: Mapping[Any, Any]) -> bool:
-    """Returns whether two mappings from size to a setting's value may be parts of one series."""
+    """Returns whether two mappings from size to a setting's value may belong to the same variant.
+    They must agree at their common sizes. If they have none, they must share a value, unless the
+    values are graphs, which always differ between sizes."""
     if common := one.keys() & other.keys():
         return all(one[size] == other[size] for size in common)
     return setting in _GRAPHS or not {*one.values()}.isdisjoint(other.values())

@@ -1,7 +1,11 @@
 """Describes a running network as an experiment would: as a graph with its current impairments.
 
-A network that Mininet has built is read in the same way as `testbed run` reads a script. Links that
-are down count as faults, so they are not part of the description.
+A network from a plain Mininet script has no graph (`net.graph` is None). Its nodes, links and
+routes are read into a `Wiring` and converted, in the same way as `testbed run` reads a script.
+Links that are down count as faults, so they are not part of the description.
+
+A `Change` is something that the user did to the running network. Its `kind` names the equivalent
+fault, and is empty if there is none.
 """
 
 from collections.abc import Mapping, Sequence
@@ -24,7 +28,7 @@ from topologies.graph import Graph, GraphError
 
 @dataclass
 class Origin:
-    """The topology and settings that the user asked for, which a network's nodes do not show."""
+    """The topology and settings that the user asked for, which cannot be read from the network."""
 
     topology: str
     parameters: Mapping[str, Any] = field(default_factory=dict)
@@ -91,7 +95,7 @@ class Describer:
                 self._origin.undescribed = change.description
 
     def describe(self, impairments: Impairments, changes: Sequence[Change]) -> Description:
-        """Returns a description of the network as it is now. A network that Mininet has built is
+        """Returns a description of the network as it is now. A plain Mininet network is
         read again only after new `changes`, or if its last description was incomplete."""
         self.record_undescribed_change(changes)
         origin = self._origin
@@ -137,6 +141,7 @@ class Describer:
                 live_network.read_for_gossip(self._net, structure.has_cycles)
             )
             self.unrouted = [" to ".join(p) for p, route in wiring.routes.items() if route is None]
+            # A core that was selected automatically is selected again; any other core is kept.
             core = "" if structure.core_is_chosen else ",".join(sorted(structure.cores))
             graph = wiring_graph.convert(wiring, self._origin.topology, core).graph
         except (GraphError, OSError, TestbedError) as error:

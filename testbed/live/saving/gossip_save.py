@@ -28,12 +28,15 @@ def save_gossips(
     measurements = []
     labels = {gossip: {**gossip.saved_labels} for gossip in gossips}
     for gossip in gossips:
+        # These checks void the runs in which links delayed packets for too long, or in which the
+        # packets sent do not balance with those received and dropped.
         gossip.controller.check_link_lateness()
         if gossip.controller.monitor.running:
             gossip.controller.balance.check()
         collected = gossip.measurer.collect_measurements(gossip.list_runs())
         recording = gossip.controller.monitor.make_recording()
         for measured in collected:
+            # A run is identified by its seed and start time, and keeps the label of its first save.
             run_label = labels[gossip].setdefault((measured.order.seed, measured.start_ns), label)
             measurements.append(replace(measured, label=run_label, recording=recording))
     if not measurements:

@@ -1,9 +1,12 @@
-"""Converts the monitor's recording into the measurements that a save stores.
+"""Converts the counters and events of a live network into the measurements for `Gossip.save`.
 
 It decides which time span of a run is stored, as which kind of run, and whether the run is void
 (invalid). In a saturated run, all hosts already have the rumor, and the core load is measured. A
 "dissemination" run is the spread of one rumor, and a "stream" run records failure detection. A
 run's `order` is the command that started it on the agents.
+
+The *monitor* collects the agents' events, and takes a `Sample` of the packet counters once per
+round. The *packet balance* checks that each datagram was received, or dropped for a known reason.
 """
 
 import itertools
@@ -57,7 +60,7 @@ class Measurer:
         self._monitor, self._balance = controller.monitor, controller.balance
         self._order = order = controller.order
         self.gossip_id = uuid.uuid4().hex
-        """See `Measurement.gossip_id`."""
+        """Identifies the `start_gossip` call in the saved results."""
         self._may_be_late = controller.links.clock == "real"
         session = self._monitor.session
         self.counter_rows = {
@@ -65,7 +68,8 @@ class Measurer:
             for (sender, receiver), row in session.layout.graph.places.items()
             if sender in session.nodes_with_counters
         }
-        """See `Measurement.counter_rows`."""
+        """The row in a sample's counts of each link (sender, receiver) and router (name, name) that
+        has a counter."""
         is_user_protocol = order.protocol.endswith(".py") and session.program is None
         self._code = Path(order.protocol).read_bytes() if is_user_protocol else b""
         files = catalog.list_code_files(order.protocol) if is_user_protocol else []
@@ -79,7 +83,7 @@ class Measurer:
         self._saturated_settings = replace(
             self._settings, kind="saturated", sources="all", warmup_rounds=1
         )
-        # Only the records can show whether a user's protocol stops sending by itself.
+        # Only its recorded events can show whether a user's protocol stops sending by itself.
         self._may_stop = is_user_protocol and "retention" not in order.options
         forever = self._may_stop or gossips_forever(order.protocol, order.options)
         self.can_saturate = forever and not (self._monitor.detects_failures or session.program)
@@ -140,7 +144,7 @@ class Measurer:
         self, runs: Sequence[Run], network: Description, rounds: float, missing: Sequence[str]
     ) -> LoadInterval:
         monitor, alive = self._monitor, self._monitor.alive
-        self._controller.check_link_lateness()  # resets the lateness from before this interval
+        self._controller.check_link_lateness()  # forgets late packets from before this interval
         try:
             for run in runs:
                 run.captured_records = []
@@ -154,7 +158,7 @@ class Measurer:
                     run,
                     network=network,
                     alive=alive,
-                    alone=len(runs) == 1,
+                    alone=len(runs) == 1,  # no other rumor is being gossiped
                     records=[*(run.captured_records or ())],
                 )
                 for run in runs
@@ -213,6 +217,7 @@ class Measurer:
             for run in {*runs}.difference(self._monitor.running):
                 if run.order.messages and run.alive <= run.arrivals_ns.keys():
                     self._finished[run] = by_number[run.number]
+            # A run `has_later_reports` if a host reported a failure after the rumor was complete.
             detections = [self._measure_detection(run) for run in runs if run.has_later_reports]
             ordered = [*by_number.values(), *detections, *self._saturated_runs]
             ordered.sort(key=lambda each: each.stop_ns)
@@ -285,7 +290,7 @@ class Measurer:
         This saves later faults and failure reports without changing the rumor's own results."""
         settings = replace(self._settings, kind="stream")
         last = run.stopped or self._monitor.sample()
-        earlier = replace(run, start_ns=run.start_ns - 1)  # saves tell runs apart by their start
+        earlier = replace(run, start_ns=run.start_ns - 1)  # saved runs need distinct start times
         return self._measure_from_start("the failure reports", earlier, last, settings)
 
     def _measure_from_start(
@@ -298,6 +303,7 @@ class Measurer:
             reasons.append(VoidReason(self._monitor.failure, void_reasons.FAILED))
         first = run.samples[0]
         measured = self._make_measurement(title, run, [first, last], settings, reasons)
+        # Counts that include the packets of another rumor are not saved.
         if run.has_mixed_counts or not measured.loads:
             return replace(measured, loads=[])
         between = [each for each in run.samples if first.time_ns < each.time_ns < last.time_ns]
@@ -373,10 +379,12 @@ class Measurer:
             records=select_records_between(run.records, 0, stop_ns),
             loads=[(each.time_ns, run.load(each)) for each in samples if has_core_counters],
             counter_rows=self.counter_rows,
+            # The periods in which a node may be late, because a fault had paused or killed it.
             restarts=[*monitor.injector.windows],
             reasons=reasons,
             discarded=run.discarded,
             series=_make_series(run, samples, start_ns),
+            # The nodes that have counters but are not routers, that is, the switches.
             bridges=frozenset(monitor.session.nodes_with_counters).difference(
                 monitor.session.routers
             ),
@@ -390,8 +398,8 @@ def _make_series(run: Run, samples: Sequence[Sample], start_ns: int) -> list[loa
 
 
 def _describe_overdue_rounds(runs: Sequence[Run], last: Sample) -> str:
-    """Returns a reason to void the runs if over 1% of the rounds that were due by the sample `last`
-    ran late, and only after that sample. Otherwise, it returns ""."""
+    """Returns a reason to void the runs, or "". Of the rounds that were due before the sample
+    `last`, at most 1% may have started both after that sample and too late."""
     records, *_ = collector.join_trace_chunks(piece for run in runs for piece in run.records)
     # A tick is the start of a host's round, and its `value` is its lateness in ns.
     due = records["time_ns"] - records["value"] <= last.time_ns

@@ -84,6 +84,7 @@ def select_in_force(changes: Sequence[Change]) -> list[Change]:
 def _convert_to_fault(change: Change, graph: Graph) -> Fault | None:
     if change.kind in ("kill", "restart", "partition", "heal"):
         # Name a whole subnet instead of its nodes, so that the fault is equal at all network sizes.
+        # `graph.span` lists a subnet's nodes, and `sides` are the node sets of a partition.
         names = {tuple(graph.span(subnet.name)): subnet.name for subnet in graph.subnets}
         affected, *sides = (names.get(each, each) for each in (change.nodes, *change.sides))
         return Fault(change.kind, nodes=affected or None, sets=tuple(sides) or None)
@@ -94,8 +95,8 @@ def _convert_to_fault(change: Change, graph: Graph) -> Fault | None:
 
 
 def _map_impairments_to_ports(change: Change, graph: Graph) -> dict[str, Impairment]:
-    """Returns a change's new impairments by the names of `weather.map_port_impairments`; empty if
-    the graph lacks one of the links."""
+    """Returns a change's new impairments by port name: "h3" (into a host), "h3>" (out of it) or
+    "r1>r0" (between routers). The result is empty if the graph lacks one of the links."""
     known, ports = weather.map_port_impairments(graph), {}
     for (sender, receiver), impairment in change.impairments.items():
         names = known.keys() & {receiver, f"{sender}>", f"{sender}>{receiver}"}

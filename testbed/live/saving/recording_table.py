@@ -1,5 +1,10 @@
-"""Merges the recordings of a save into the table `recording`, and into the list of gossips in the
-manifest. A gossip keeps its number, and a later save replaces its rows."""
+"""Builds the table `recording`, which has each router's load over time in a live network.
+
+Each call of `start_gossip` has one `Recording`: periodic readings of the routers' counters, and the
+changes made to the network. The manifest lists these calls under "gossips", and the table's column
+`gossip` numbers them. If a call's results are saved again, it keeps its number, and its rows are
+replaced.
+"""
 
 from collections.abc import Sequence
 from typing import Any
@@ -15,7 +20,8 @@ lazy from testbed.records.tables import RunTables
 def merge_recordings(
     stored: RunTables | None, measurements: Sequence[Measurement]
 ) -> tuple[list[dict[str, Any]], pd.DataFrame | None]:
-    """Returns the manifest's entries of all gossips, and the table; None if it has no rows."""
+    """Adds the recordings of `measurements` to the `stored` result, if there is one. Returns the
+    manifest's list "gossips", and the table, which is None if it has no rows."""
     earlier = stored.manifest["script"]["gossips"] if stored else ()
     entries = {entry["id"]: {**entry} for entry in earlier}
     recordings = {each.gossip_id: each.recording for each in measurements if each.recording}
@@ -33,7 +39,8 @@ def merge_recordings(
 
 
 def _list_changes(recording: Recording) -> list[dict[str, Any]]:
-    """Returns the manifest's entries of the changes. A link that was already down has time 0."""
+    """Returns a manifest entry for each change of the network. A change from before the first
+    reading, such as a link that was already down, has time 0."""
     start_ns, entries = recording.readings[0].time_ns, []
     for change in sorted(recording.changes, key=lambda change: change.time_ns):
         time_ns = max(0, change.time_ns - start_ns)
@@ -44,6 +51,7 @@ def _list_changes(recording: Recording) -> list[dict[str, Any]]:
 def _make_rows(gossip: int, recording: Recording) -> pd.DataFrame:
     times_ns = np.array([reading.time_ns for reading in recording.readings])
     totals = np.stack([reading.totals for reading in recording.readings])
+    # The four columns are a router's packets and bytes, and its part of the core's load in each.
     amounts = np.diff(totals, axis=0).reshape(-1, 4)
     core = amounts[:, 2:] if recording.has_core else np.full((len(amounts), 2), np.nan)
     intervals, routers = len(times_ns) - 1, len(recording.levels)

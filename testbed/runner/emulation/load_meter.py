@@ -7,7 +7,8 @@ The *core* consists of the routers that connect the subnets. Its load is recorde
 
 A `Replicate` is the record of one run. Its `order` is the start command for the agents, in which
 `run` is the run's number. Its `reasons` say why the run is void. A *session* is a running network
-with its agents. `session.virtual_time_fleet` is set only in virtual time.
+with its agents. `session.virtual_time_fleet` is the process that runs all agents in virtual time;
+it is None in real time.
 """
 
 import math
@@ -235,7 +236,8 @@ class LoadMeter:
         self, before: Snapshot, after: Snapshot, counter_key: int, cell: Cell
     ) -> loads.TrafficCounts:
         """Returns the packets and bytes that were counted between two readings."""
-        # `data_types` are the message types that carry a payload.
+        # `data_types` are the message types that carry a payload. `with_own` adds columns for the
+        # traffic that a link got from its router's own subnets, or that returned to the core.
         graph, data_types = self._session.graph, loads.data_types(cell)
         old, new = (
             loads.sum_traffic_counts(

@@ -80,10 +80,11 @@ _NAMES_IN_SECONDS = {
     "max_stable_lateness": "lateness in max seconds",
     "median_stable_lateness": "lateness in median seconds",
 }
-"""The names of further metrics that the results table shows in milliseconds, although claims give
-them in seconds."""
+"""The names of metrics that the results table shows in milliseconds, although claims give them in
+seconds. "Stable latency" is the Maelstrom test tool's time until no read misses a broadcast, and
+"lateness" is the part of it that the testbed's own delays may have caused."""
 _NAMES = {"reached_all": "all hosts reached", **{name: name for name in PERCENTILES}}
-"""The other metrics whose column heading does not suit a sentence."""
+"""The names to use in a sentence for metrics whose column heading would not read well there."""
 _GROWTH_SUBJECTS = {
     **{name: figures.name_metric(name) for name in ("traffic", "traffic_to_last", "reached_all")},
     **{name: f"{name} seconds" for name in PERCENTILES},
@@ -91,7 +92,8 @@ _GROWTH_SUBJECTS = {
 }
 """The names that these metrics get in a claim about a growth rate."""
 _STATISTICS = ("t_ave", "max_stable_latency", "median_stable_latency")
-"""The other metrics that are named after a statistic, which "mean" must not precede."""
+"""Metrics outside `_QUANTITIES` whose names already include a statistic, so that "mean" must not
+precede them. `t_ave` is the average delivery latency."""
 _SYMBOLS = {"at least": ">=", "over": ">", "at most": "<=", "under": "<", "=": "="}
 _OF_PERCENTILE = "over all deliveries"
 _COMPARATIVES = {"under": "below", "over": "above"}
@@ -260,7 +262,7 @@ def _find_quantity(bound: Bound) -> _Quantity | None:
             quantity = _Quantity(unit, figures.name_metric(bound.metric.removeprefix(f"{prefix}_")))
     if bound.metric == "core_bytes_per_second":  # its heading is "B/s at core"
         return None
-    if quantity and bound.hosts:
+    if quantity and bound.hosts:  # the claim is about reaching this fraction of the hosts
         rest = f"{quantity.rest} {_format_percent(bound.hosts)} of the hosts"
         return quantity._replace(rest=rest)
     return quantity

@@ -1,10 +1,12 @@
-"""Checks whether a cell's measured figure is reliable enough to test a user's claim on it.
+"""Checks whether a cell's measurement is reliable enough to test a user's claim on it.
 
 Numeric limits, comparisons and growth rates use the same checks. Each `Flaw` states the direction
 of its bias. For example, a load that can only be too low still refutes an upper limit.
 
 A cell's runs are passed as a `ComparableRuns` (the runs of one protocol under one set of
 conditions). Its `blocks` are the reasons that rule out any verdict, such as too many void runs.
+A *batch* is a set of runs whose packets the routers counted together. A metric's `OF` is "batch" if
+its values come from those counts.
 """
 
 import math
@@ -47,13 +49,14 @@ _BURST_S = 0.005
 
 
 def find_flaws(bound: Bound, cell: ComparableRuns, tables: RunTables) -> Iterator[Flaw]:
-    """Yields the reasons why a cell's figure for a claim is unreliable, the most serious first."""
+    """Yields the reasons why a cell's measurement is unreliable, the most serious first."""
     index = int(cell.rows["cell"].iloc[0])
     conditions = cell_conditions.read_conditions(tables)[index]
     for reason in (*list_payload_blocks([tables], cell.protocol), *cell.blocks(least=1)):
         yield Flaw(reason, Bias.UNKNOWN, remedies.suggest_virtual_time(conditions, cell.rows))
     if (bound.applies_to_mean or not has_numeric_limit(bound)) and not cell.blocks(least=1):
         yield from check_abandoned_runs(cell.rows)
+    # `EARLY_SENDS` covers only the first ln N rounds, so later rounds cannot change it.
     if bound.metric not in metrics.names() or (
         bound.metric == censoring.EARLY_SENDS and has_numeric_limit(bound)
     ):
@@ -94,7 +97,7 @@ def _check_congestion(
 
 def _find_omitted_timer(metric: str, cell: ComparableRuns, tables: RunTables, index: int) -> str:
     """Describes a timer whose packets belong to a load, but that had not fired; "" if there is
-    none. A later timer adds nothing to a count that ends at the last delivery."""
+    none. A count that is meant to end at the last delivery does not need such packets."""
     is_rate = claim_scope.is_rate(metric)
     if not (is_rate or metrics.load(metric).OF == "batch"):
         return ""
@@ -108,14 +111,14 @@ def _find_omitted_timer(metric: str, cell: ComparableRuns, tables: RunTables, in
 
 
 def check_unfinished_runs(metric: str, rows: pd.DataFrame) -> Iterator[Flaw]:
-    """Yields a flaw if a figure would leave out runs because they missed a host."""
+    """Yields a flaw if a statistic would leave out runs because they missed a host."""
     if count := censoring.count_unfinished_without_value(metric, rows):
         reason = f"{count} of {len(rows)} runs missed a host, so they have no {metric}"
         yield Flaw(reason)
 
 
 def check_abandoned_runs(rows: pd.DataFrame) -> Iterator[Flaw]:
-    """Yields a flaw if a figure would leave out runs that a script did not wait for."""
+    """Yields a flaw if a statistic would leave out runs that a script did not wait for."""
     if count := censoring.count_abandoned_runs(rows):
         reason = f"{count} of {len(rows)} runs were still spreading; wait for each rumor"
         yield Flaw(reason)
@@ -158,7 +161,8 @@ def select_batches(cell: ComparableRuns, tables: RunTables) -> pd.DataFrame:
 def _check_saturated_load(
     bound: Bound, cell: ComparableRuns, tables: RunTables, index: int
 ) -> Iterator[Flaw]:
-    # The column `load_omissions` applies only to the core's packets.
+    # An *omission* is traffic that the measurement leaves out. The column `load_omissions` lists
+    # those of the core's packet count, so it is recomputed for the claim's metric.
     batches = select_batches(cell, tables).drop(columns="load_omissions")
     is_peak = traits(bound.metric).kind == "peak"
     if not has_numeric_limit(bound):
@@ -168,7 +172,7 @@ def _check_saturated_load(
     for omission in load_samples.list_omissions(batches):
         # Saturated runs omit the packets that are sent only while a multicast is still spreading.
         bias = Bias.TOO_LOW if omission.needs_per_multicast_count else Bias.UNREPRESENTATIVE
-        if omission.blocks:
+        if omission.blocks:  # the direction of the bias is unknown
             # Later rounds may have a higher peak, but they cannot undo the one that was seen.
             bias = Bias.TOO_LOW if is_peak and has_numeric_limit(bound) else Bias.UNKNOWN
         if bound.applies_to_mean or bias is not Bias.UNREPRESENTATIVE:
@@ -182,18 +186,24 @@ def _suggest_load_remedy(
     packets per multicast instead. None if neither helps."""
     if metric := load_samples.suggest_metric(batches, bound.metric):
         place = metric.removeprefix("added_").partition("_packets")[0]
-        packets, per_round = 1.0, f"{place}_packets_per_round"
+        packets_per_unit, per_round = 1.0, f"{place}_packets_per_round"
         if bound.metric != per_round:  # a limit in bytes or bits
             means = batches.reindex(columns=[per_round, bound.metric]).mean()
-            packets = means[per_round] / means[bound.metric] if means[bound.metric] else math.nan
-        return remedies.change_to_latency_experiment(bound, metric, packets)
+            packets_per_unit = (
+                means[per_round] / means[bound.metric] if means[bound.metric] else math.nan
+            )
+        return remedies.change_to_latency_experiment(bound, metric, packets_per_unit)
     settings = load_samples.suggest_settings(tables, index, batches)
     return Change("Measure it again", settings) if settings else None
 
 
 def _may_fill_link(tables: RunTables, cell: ComparableRuns, *, is_rate: bool) -> bool:
-    """Returns whether a link may have capped a rate, or kept packets out of a total. Without
-    recorded sends, only the counters of the links between routers show it."""
+    """Returns whether a congested link may have lowered a measured rate or total.
+
+    `link_use` is computed from the hosts' recorded sends. Its `busy_ratio` is the largest fraction
+    of a round in which a link was sending. If no sends were recorded, only a backlog on the links
+    between routers reveals congestion.
+    """
     index, round_s = int(cell.rows["cell"].iloc[0]), cell.rows["round_s"].min()
     conditions = cell_conditions.read_conditions(tables)[index]
     if use := conditions.link_use:

@@ -10,6 +10,9 @@ one protocol under one set of conditions, with their measurements in `rows` and 
 `cells`. A `Finding` is a test result. Its `blocks` are reasons against any verdict, and its
 `doubts` are reasons why the claim can be refuted but not confirmed. A `Change` is a suggestion that
 would decide an open claim.
+
+A `Look` is an interim analysis: one test on the first `runs` runs of a cell, with a part of the
+error rate. It ignores the `omitted_runs` that came later.
 """
 
 import math
@@ -57,8 +60,9 @@ def evaluate(tables: RunTables, summary: Sequence[Mapping[str, Any]] = ()) -> li
     bounds that name it. If nothing else ran, the other bounds stay open. The `details` of a verdict
     have a row for each of its cells.
 
-    `summary` has the rows of the results table. A verdict on a mean reports their interval, and a
-    claim on a load that begins with "mean" stays open without them.
+    `summary` has the rows of the results table. A verdict on a mean reports the confidence
+    interval from its row. Without `summary`, a claim such as "mean core_packets_per_round <= 5",
+    on the mean of a load, stays open.
     """
     if not summary:
         return _evaluate_bounds(tables, {})
@@ -98,7 +102,7 @@ def _evaluate_bound(
             remaining[index] = looks.list_looks(tables, index, bound)
     verdicts = {}
     while remaining:
-        current = {index: own.pop(0) for index, own in remaining.items()}
+        current = {index: cell_looks.pop(0) for index, cell_looks in remaining.items()}
         tested = _select_tested_runs(bound, current, recorded, tables)
         for index, look in current.items():
             row = looks.select_row(summary.get(index, {}), look)
@@ -121,11 +125,11 @@ def _select_tested_runs(
         if look.omitted_runs:
             counts |= dict.fromkeys(map(int, recorded[index].rows["cell"].unique()), look.runs)
     if counts:
-        first = looks.select_first_runs(tables, counts)
+        truncated = looks.select_first_runs(tables, counts)
         for index, sample in samples.select_samples(
-            bound, samples.list_cells(first), first
+            bound, samples.list_cells(truncated), truncated
         ).items():
-            tested[index] = sample, first
+            tested[index] = sample, truncated
     return tested
 
 
@@ -162,10 +166,11 @@ def _evaluate_cell(
         change = None
     elif bound.applies_to_mean and not (change or finding.blocks or finding.doubts):
         change = advice.suggest_runs_from_interval(verdict)
+    # A suggested number of runs must be larger than the number already recorded.
     change = change and exceed_recorded_runs(change, look.runs + look.omitted_runs)
     lacks_runs = verdict.verdict == INCONCLUSIVE and not (flaws or finding.blocks)
     lacks_runs &= change is None or change.only_adds_runs
-    on_sample = looks.describe_sample(
+    sample_notes = looks.describe_sample(
         look.runs, look.omitted_runs, is_exhausted=lacks_runs and look.is_last
     )
 
@@ -185,16 +190,16 @@ def _evaluate_cell(
     if finding.measured and finding.details:
         shared_details |= finding.details[0]
     details = tuple({"cell": int(each), **shared_details} for each in cell.rows["cell"].unique())
-    return replace(verdict, details=details, notes=(*verdict.notes, *on_sample))
+    return replace(verdict, details=details, notes=(*verdict.notes, *sample_notes))
 
 
 def _use_interval_of_table(
     verdict: Verdict, bound: Bound, finding: Finding, statistics: Mapping[str, Any]
 ) -> Verdict:
     """Returns a verdict on a mean or percentile with the same interval as the results table."""
-    # Only the sequential test of `means.py` (the betting test) records a cap on the values.
-    has_betting_test = bool(finding.details) and "cap" in finding.details[0]
-    if not (finding.measured and (bound.mean or has_betting_test or bound.metric in PERCENTILES)):
+    # Only the sequential test of `means.py` records a `cap`, the upper limit it puts on the values.
+    is_sequential = bool(finding.details) and "cap" in finding.details[0]
+    if not (finding.measured and (bound.mean or is_sequential or bound.metric in PERCENTILES)):
         return verdict
     low, high = statistics.get("low"), statistics.get("high")
     return replace(
@@ -213,10 +218,11 @@ def _test_with_flaws(
     flaws: Sequence[Flaw],
     alpha: float,
 ) -> tuple[Finding, Change | None]:
-    """Tests a bound, and rules out each verdict that a flaw of the figure could have caused."""
+    """Tests a bound, and rules out each verdict that a flaw of the measurement could have caused.
+    `p_support` and `p_refute` are the p-values for confirming and for refuting the claim."""
     finding, change = _apply_test(bound, cell, tables, statistics, alpha)
     if bound.least is not None and any(flaw.bias is Bias.TOO_LOW for flaw in flaws):
-        # A figure that is too low can refute only the upper limit.
+        # A measurement that is too low can refute only the upper limit.
         p_refute = 1.0
         if bound.most is not None:
             upper_limit = replace(bound, least=None)
@@ -231,7 +237,7 @@ def _test_with_flaws(
         fallback = change if finding.blocks else None  # more runs would have the same flaws
         change = next((flaw.remedy for flaw in flaws if flaw.remedy), fallback)
         finding = replace(finding, needed_runs=0)
-    # Notes are always printed, so they explain why a figure within its limit leaves the claim open.
+    # Notes are always printed, so they explain why a value within its limit leaves the claim open.
     notes = () if blocks or finding.p_refute <= alpha else doubts
     finding = replace(finding, blocks=blocks, doubts=doubts or finding.doubts)
     return replace(finding, notes=(*finding.notes, *notes)), change

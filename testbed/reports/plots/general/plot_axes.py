@@ -2,8 +2,8 @@
 categories, and writes the axis labels.
 
 The *general plot* shows any metrics against any settings, with one point per cell. A `Scale` has
-the range and ticks of an axis. Its `has_sizes` says that the ticks are numbers of hosts, and a
-logarithmic scale is linear from 0 to `linear_below`.
+the range and ticks of an axis. Its `has_sizes` says that the network grows along the axis. To show
+the value 0, a logarithmic scale is linear from 0 to `linear_below`.
 """
 
 import math
@@ -86,7 +86,8 @@ class PlotWithAxes(PlotData):
                 )
 
     def _is_sideways(self, panel: Panel) -> bool:
-        """Returns whether a panel has categories on its y axis, and the metric on its x axis."""
+        """Returns whether a panel has categories on its y axis, and the metric on its x axis.
+        A "trade_off" plot never does, because it has a metric on both axes."""
         return self.layout.kind != "trade_off" and panel.x[0] not in self.setting_scales
 
     def _make_category_labels(self, settings: Sequence[str]) -> dict[tuple[Any, ...], str]:
@@ -132,6 +133,7 @@ class PlotWithAxes(PlotData):
         if unit == "ms" and scale.high > LONG_MS:
             scale, unit = replace(scale, divisor=1e3), "s"
         scale = self._adapt_scale(scale, axis_name, label, metric_points, marked)
+        # The goal is a target value of the metric, which is drawn as a horizontal line.
         if self.goal and self.goal.metric == metric:
             scale = scale.extend_to(self.goal.value)
             axes.axhline(self.goal.value, **marks.make_goal_style())
