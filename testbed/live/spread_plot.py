@@ -54,8 +54,9 @@ def draw(series: Sequence[SpreadSeries]) -> Figure:
                 marks[panel] += [
                     live_labels.Mark(at, text, style.colour) for at, text in each.changes
                 ]
-        # The y axis of each panel takes about five font sizes.
+        # The width is in multiples of the font size, of which the y-axis takes about five.
         panel_width = figure.get_figwidth() / len(names) * 72 / theme.text_size() - 5
+        # Labels of faults and link changes need extra height, and some of them may not fit.
         label_inches, omitted = 0.0, 0
         for label, axes in panels.items():
             since = "the multicast" if all(each.source for each in series) else "the start"
@@ -72,6 +73,7 @@ def draw(series: Sequence[SpreadSeries]) -> Figure:
         title = "How each rumor spread" if _REACH in names else "Failures reported by the detector"
         theme.set_title(figure, "", title + (", and the core load" if _LOAD in names else ""))
         captions.add_legend(figure, figure.axes, [(line, label) for label, line in lines.items()])
+    # Jupyter displays the figure through this method.
     vars(figure)["_repr_png_"] = partial(figures.render_png, figure)
     return figure
 

@@ -76,8 +76,8 @@ class Grid:
         """Yields each list of cells of one protocol that differ only in `axis`, sorted by it.
         Non-numeric values, such as topologies, have no order, so their cells are yielded in pairs:
         the first value with each other one, and all remaining pairs too if there are at most
-        `MAX_VALUES` values. In a random search, where other settings change too, the lowest value
-        is paired with each other one."""
+        `MAX_VALUES` values. In a sweep of randomly drawn settings, where other settings change too,
+        the lowest value is paired with each other one."""
         others = [name for name in self.axes if name != axis]
         for protocol_cells in group_by(
             (c for c in cells if axis in c.settings), lambda c: c.row["protocol"]
@@ -102,7 +102,7 @@ class Grid:
                 series.sort(key=lambda cell: cell.position(axis))
                 if axis != "nodes" and _list_differing_settings(series, self.varied) != [
                     axis
-                ]:  # a random search
+                ]:  # the settings were drawn at random
                     yield from ([series[0], cell] for cell in series[1:])
                 elif len(series) > 1:
                     yield series
@@ -118,7 +118,9 @@ class Grid:
         sort_axes = [
             a for a in reversed(self.axes) if a in self.numeric and self._is_shared(a, BY_PROTOCOL)
         ]
-        for group in sorted(groups, key=lambda own: [own[0].settings.get(a, 0) for a in sort_axes]):
+        for group in sorted(
+            groups, key=lambda members: [members[0].settings.get(a, 0) for a in sort_axes]
+        ):
             first = min(group, key=lacks)
             for cell in group:
                 is_same_protocol = cell.row["protocol"] == first.row["protocol"]
@@ -239,8 +241,9 @@ def _format_setting(name: str, value: Any) -> str:
 def _describe_span(
     name: str, cells: Sequence[TableCell], *, is_axis: bool, variant: str = ""
 ) -> str:
-    """Describes the range of a setting: `from fan_out = 0 to 8`, or `0 via 300 to 8` if the middle
-    does not lie between the ends. `variant` follows the first value in parentheses."""
+    """Describes the range of a setting: `from fan_out = 0 to 8`. Unless the setting is the axis or
+    its values are sorted numbers, the intermediate values are listed too: `0 via 300 to 8`.
+    `variant` is text to add in parentheses after the first value."""
     if name in _SIZE_AND_LOSS:
         return describe_axis_values(name, [cells[0], cells[-1]], " to ", preposition="from")
     values = [cell.settings[name] for cell in cells if name in cell.settings]

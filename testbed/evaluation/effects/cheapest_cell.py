@@ -171,13 +171,13 @@ def _choose_cost(rows: Sequence[Row], shown: SummaryFigures) -> Measure | None:
         candidates.append(
             Measure(COST, figures.make_figure("sent_bytes_per_second"), "the cost", shown)
         )
-    # A count has an end to describe only if the protocol was still sending when counting ended.
+    # `describe_count_end` returns "" unless the protocol was still sending when counting ended.
     never_stop = all(measurement_checks.describe_count_end("traffic", row) for row in rows)
-    core = load_metric.choose_core_load(rows)
-    load = core or load_metric.choose_load_between_groups(rows)
+    core_load = load_metric.choose_core_load(rows)
+    load = core_load or load_metric.choose_load_between_groups(rows)
     packets_metric, mbit_metric = (
         (figures.CORE_LOAD_METRIC, MBIT)
-        if core
+        if core_load
         else (load_metric.INTER_GROUP_LOAD_PER_ROUND, _GROUPS_MBIT)
     )
     is_rate = load and load.metric in (packets_metric, load_metric.INTER_SUBNET_SEND_RATE)

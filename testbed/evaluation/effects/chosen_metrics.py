@@ -41,8 +41,8 @@ _ALPHA = 0.05
 """The family-wise error rate of the tests in all columns, and of the additional metrics that
 `testbed compare` tests."""
 _CHOSEN_ALPHA_FRACTION = 0.9
-"""The fraction that the chosen metrics get of the error rate that the default columns leave over.
-`testbed compare` needs the rest."""
+"""The default columns use a part of `_ALPHA`. The chosen metrics share this fraction of the
+remainder, and the rest is reserved for the additional metrics of `testbed compare`."""
 
 
 @dataclass(frozen=True)
@@ -68,8 +68,8 @@ class ChosenMeasure(Measure):
         return "did not happen in some runs" if math.isinf(value) else ""
 
     def applies(self, row: Row) -> bool:
-        """Returns whether the row's mean may be tested. A cell that missed hosts would seem fast or
-        cheap for that reason."""
+        """Returns whether the row's mean may be tested. A time or cost may be excluded if the cell
+        missed hosts, because reaching fewer hosts makes a protocol seem faster or cheaper."""
         if self.obstacle(row) or self.is_lower_bound(row):
             return False
         if self.kind == OTHER or traits(self.figure.metric).is_infinite_if_missed:
@@ -157,6 +157,7 @@ def choose_columns(
             make_measure(name, rows, shown), alpha=remaining_alpha / len(added_metrics)
         )
     # The coverage needs no column of its own if a chosen metric already shows it.
+    # `topic.metric` measures success, and `topic.best` is its value if nothing went wrong.
     is_coverage_chosen = shown.topic and shown.topic.best == 1 and shown.topic.metric in chosen
     coverage = [each for each in defaults if each.kind == COVERAGE and not is_coverage_chosen]
     return [*(measures[name] for name in chosen), *coverage]
@@ -186,6 +187,7 @@ def add_unit(figure: Figure) -> Figure:
     noun, _, divisor = unit.partition(" per ")
     has_divisor = bool({"per", "a"} & {*figure.head.split()})
     missing_unit = unit if divisor and not has_divisor else noun
+    # A `factor` other than 1 converts the metric to another unit, so `unit` does not apply.
     heading_has_unit = missing_unit.split()[-1] in figure.head.split() or figure.factor != 1
     heading_has_unit |= "/s" in figure.head
     head = figure.head if heading_has_unit else f"{figure.head} ({missing_unit})"

@@ -189,8 +189,8 @@ def faults_struck_equally(candidates: Sequence[Row], shown: SummaryFigures) -> b
 def is_distorted_by_faults(rows: Sequence[Row], shown: SummaryFigures) -> bool:
     """Returns whether faults came too late or affected the rows unequally, so that a reader would
     mistake their effect for that of a setting."""
-    # A random search has thousands of rows, but the faults affect most of them equally. So keep one
-    # row for each distinct effect.
+    # A sweep of random settings can have thousands of rows, but the faults affect most of them
+    # equally. So keep one row for each distinct effect.
     distinct_rows = {
         (
             row["nodes"],
@@ -206,6 +206,8 @@ def is_distorted_by_faults(rows: Sequence[Row], shown: SummaryFigures) -> bool:
 
 
 def _faults_distort_pair(one: Row, other: Row, shown: SummaryFigures) -> bool:
+    """Returns whether late or unequal faults make two rows incomparable. Late faults matter from a
+    mean of 0.5 per run, which is one late fault in every second run."""
     late = average_late_faults(one, shown), average_late_faults(other, shown)
     if one.get("faults") != other.get("faults"):
         return max(late) >= 0.5 or _misses_varied_fault(one, other, shown)
@@ -219,8 +221,12 @@ def _faults_distort_pair(one: Row, other: Row, shown: SummaryFigures) -> bool:
 def _misses_varied_fault(one: Row, other: Row, shown: SummaryFigures) -> bool:
     """Returns whether a fault in which two rows differ came too late for half of the runs of
     either."""
-    own, others = (row.get("fault_settings", {}) for row in (one, other))
-    varied = {name.split()[0] for name in own.keys() & others if own[name] != others[name]}
+    first_faults, second_faults = (row.get("fault_settings", {}) for row in (one, other))
+    varied = {
+        name.split()[0]
+        for name in first_faults.keys() & second_faults
+        if first_faults[name] != second_faults[name]
+    }
     return any(
         kind in varied and 2 * runs >= count_valid_runs(row)
         for row in (one, other)

@@ -54,6 +54,7 @@ class Table:
     lines: Sequence[CellComparison] = ()
     """All comparisons. It is empty if none of them has a mean to show."""
     against_baseline: Mapping[TableCell, CellComparison] = field(default_factory=dict)
+    """For each cell that has a baseline, its comparison with that baseline."""
 
     @property
     def rows(self) -> list[Row]:
@@ -94,7 +95,8 @@ class Table:
 
     @cached_property
     def main_lines(self) -> Sequence[CellComparison]:
-        """The comparisons that the headline states: all of them, if they are few."""
+        """The comparisons that the headline states: all of them if there are few, and otherwise a
+        selection for each protocol and axis."""
         if len(self.lines) + len({line.heading for line in self.lines}) <= _MAX_HEADLINE_LINES:
             return self.lines
         chosen: set[CellComparison] = set()
@@ -130,6 +132,7 @@ def make_comparison_table(
     else:
         lines = _compare_along_settings(table)
         against_baseline = _compare_with_baseline(table, lines)
+    # `effect.shown` lists the cells whose means the comparison displays.
     has_means = any(effect.shown for line in lines for effect in line.effects)
     return replace(
         table,

@@ -101,9 +101,11 @@ def _collect_cell_settings(*groups: Group) -> list[dict[int, CellSettings]]:
 
 
 def _spell_out_core(cell: Conditions) -> Conditions:
-    """Returns the same cell with the routers of its default core written out."""
-    named, impairments = split_core(cell.parameters.get("core", ""))
-    if named or cell.engine:
+    """Returns the cell with the routers of its default core listed in the parameter `core`, so that
+    it matches a cell in which the user named the same routers."""
+    named_routers, impairments = split_core(cell.parameters.get("core", ""))
+    # `engine` names a round-based model, and is empty if the protocol's own code ran.
+    if named_routers or cell.engine:
         return cell
     core = ",".join(filter(None, [*sorted(cell.graph.cores), impairments]))
     return replace(cell, parameters={**cell.parameters, "core": core})

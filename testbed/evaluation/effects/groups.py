@@ -37,7 +37,7 @@ def choose_group(tables: RunTables, name: str) -> Group:
     varied = row_settings.list_differing(
         [{key: str(cell_settings[key]) for key in cell_settings} for cell_settings in settings]
     )
-    # `--set` also takes longer keys, such as `protocol.push.fan_out` and `run.check_ms`.
+    # `--set` also takes longer keys, such as `protocol.push.fan_out` and `run.round_s`.
     key_candidates = (setting, ".".join(setting.split(".")[-2:]))
     key = next(
         (candidate for candidate in key_candidates if candidate in varied),

@@ -34,8 +34,8 @@ def choose_figures(rows: Sequence[Row]) -> SummaryFigures:
             else None,
         )
     is_stream = all(map(cell_row.is_stream, rows))
-    # In a stream about membership, a host that is dead or cut off is not meant to get the
-    # multicasts.
+    # A stream that tests failure detection keeps its topic, because hosts that are dead or cut off
+    # are not expected to receive its multicasts.
     topics = (figures.BIT_FLIPS,) if is_stream else (figures.BIT_FLIPS, figures.FAILURE_DETECTION)
     if shown.topic not in topics or figures.has_detection_only(rows):
         return shown
@@ -63,6 +63,7 @@ def has_figures(row: Row, shown: SummaryFigures) -> bool:
             if cell_row.is_stream(row)
             else figures.count_hosts("dead", row)
         )
+        # "runs_with_reports_due" counts the runs that ended with failure reports outstanding.
         has_reports_due = failed_hosts and row.get("runs_with_reports_due")
         return shown.is_complete_success(row) or bool(has_reports_due and not is_from_few_runs)
     if shown.topic.best is None:  # a load of 0 means that there was nothing to send, or no path
@@ -72,8 +73,10 @@ def has_figures(row: Row, shown: SummaryFigures) -> bool:
     if shown.topic is not figures.SINGLE_MULTICAST:
         if is_from_few_runs:
             return False
+        # A run that was stopped at its time limit is incomplete even with 100% success. For
+        # example, all replicas may have the last update, but lack earlier ones.
         if shown.is_complete_success(row) and figures.count_stopped_runs(row):
-            return False  # replicas have the last update, but lack earlier ones
+            return False
     return figures.has_receiver(row)
 
 

@@ -50,7 +50,10 @@ def find_varied(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str
     Rows of a sweep also have the `swept` keys."""
     settings = _find_readable_differences(rows, swept)
     fixed = _find_implied_settings(rows, settings, swept)
-    return [{name: own[name] for name in own if name not in fixed} for own in settings]
+    return [
+        {name: cell_settings[name] for name in cell_settings if name not in fixed}
+        for cell_settings in settings
+    ]
 
 
 def describe_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> dict[str, str]:
@@ -63,14 +66,16 @@ def describe_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> d
     settings = _find_readable_differences(rows, swept)
     owner_of = _find_implied_settings(rows, settings, swept)
     if "retention" not in list_differing(settings):
-        for row, own in zip(rows, settings, strict=True):
+        for row, cell_settings in zip(rows, settings, strict=True):
             if _collect_settings(row).get("retention") == STOPS:
-                own["retention"], owner_of["retention"] = STOPS, "protocol"
+                cell_settings["retention"], owner_of["retention"] = STOPS, "protocol"
     stated = {}
     for name, owner in owner_of.items():
         owners: dict[str, list[str]] = {}
-        for own in (own for own in settings if name in own):
-            owners.setdefault(format_value(own[name]), []).append(own.get(owner, ""))
+        for cell_settings in (cell_settings for cell_settings in settings if name in cell_settings):
+            owners.setdefault(format_value(cell_settings[name]), []).append(
+                cell_settings.get(owner, "")
+            )
         values = (f"{value} for {join_words(each)}" for value, each in owners.items())
         stated[name] = f"{name} = {', '.join(values)}"
     if "retention" in {*list_differing(settings)} - {*owner_of}:
@@ -89,12 +94,12 @@ def get_retention(options: Settings) -> str:
 
 
 def _describe_round_limit(rows: Sequence[Row]) -> dict[str, str]:
-    """Returns words for the limit on the number of rounds for which a host gossips. The option `c`
-    sets that limit if `retention` is "rounds"."""
+    """Returns the "round limit" entry, which says for how many rounds a host gossips; {} if no row
+    has the retention "rounds". The limit follows from the option `c` and the number of hosts."""
     limits = sorted(
-        round_limit(own["c"], own["nodes"])
-        for own in map(_collect_settings, rows)
-        if get_retention(own) == "rounds"
+        round_limit(cell_settings["c"], cell_settings["nodes"])
+        for cell_settings in map(_collect_settings, rows)
+        if get_retention(cell_settings) == "rounds"
     )
     if not limits:
         return {}
@@ -114,6 +119,8 @@ def format_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> str
 
 
 def _find_readable_differences(rows: Sequence[Row], swept: Sequence[str]) -> list[dict[str, Any]]:
+    """Returns the result of `find_all_differences`, with readable names in place of the hashes that
+    stand for long values."""
     parameters = [row.get("parameters", {}) for row in rows]
     return long_values.replace_digests(find_all_differences(rows, swept), parameters)
 
@@ -129,13 +136,16 @@ def _find_implied_settings(
         *(n for row in rows for n in row.get("options") or ()),
     }
     parameters = {"grouping", *(name for row in rows for name in row.get("parameters", ()))}
-    asked = {*IN_COLUMNS, *(key.rpartition(".")[2] for key in swept)}
+    explicit_names = {*IN_COLUMNS, *(key.rpartition(".")[2] for key in swept)}
     return {
         name: owner
-        for owner, own_names in (("protocol", options), ("topology", parameters))
+        for owner, owned_settings in (("protocol", options), ("topology", parameters))
         for name in list_differing(settings)
-        if name.removeprefix(f"{owner}.") in own_names and name.rpartition(".")[2] not in asked
-        if not varies_within(settings, name, (own.get(owner) for own in settings))
+        if name.removeprefix(f"{owner}.") in owned_settings
+        and name.rpartition(".")[2] not in explicit_names
+        if not varies_within(
+            settings, name, (cell_settings.get(owner) for cell_settings in settings)
+        )
     }
 
 
@@ -159,7 +169,11 @@ def find_all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list
     shown -= {name for name in _GRAPHS if not varies_within(settings, name, networks)}
     shown -= {"warmup_rounds"} if all(row.get("has_default_warm_up") for row in rows) else set()
     # A topology from a file repeats the number of hosts as a parameter.
-    shown -= {"size"} if all(own.get("size") == own["nodes"] for own in settings) else set()
+    shown -= (
+        {"size"}
+        if all(cell_settings.get("size") == cell_settings["nodes"] for cell_settings in settings)
+        else set()
+    )
     words_in_names = {word for name in shown for word in re.split(r"[. ]", name)}
     for key in swept:
         *owners, name = key.split(".")
@@ -170,16 +184,19 @@ def find_all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list
         )
         if name not in words_in_names and not is_field:  # such as `repeats`
             shown.add(name)
-            for own, row in zip(settings, rows, strict=True):
-                own[name] = _make_hashable(cell_row.get_swept(row, key))
-    return [{name: value for name, value in own.items() if name in shown} for own in settings]
+            for cell_settings, row in zip(settings, rows, strict=True):
+                cell_settings[name] = _make_hashable(cell_row.get_swept(row, key))
+    return [
+        {name: value for name, value in cell_settings.items() if name in shown}
+        for cell_settings in settings
+    ]
 
 
 def list_differing(settings: Sequence[Settings]) -> list[str]:
     """Returns the names of the settings that have more than one value."""
     values: dict[str, set[Any]] = {}
-    for own in settings:
-        for name, value in own.items():
+    for cell_settings in settings:
+        for name, value in cell_settings.items():
             values.setdefault(name, set()).add(value)
     return [name for name, distinct in values.items() if len(distinct) > 1]
 
@@ -187,20 +204,24 @@ def list_differing(settings: Sequence[Settings]) -> list[str]:
 def varies_within(settings: Sequence[Settings], name: str, groups: Iterable[Any]) -> bool:
     """Returns whether two rows of one group differ in a setting. `groups` has a key for each
     row."""
-    pairs = {(key, own[name]) for key, own in zip(groups, settings, strict=True) if name in own}
+    pairs = {
+        (key, cell_settings[name])
+        for key, cell_settings in zip(groups, settings, strict=True)
+        if name in cell_settings
+    }
     return len(pairs) > len(dict(pairs))
 
 
 def list_varied_within_protocol(settings: Sequence[Settings]) -> list[str]:
     """Returns the settings in which two rows of one protocol differ."""
-    protocols = [own["protocol"] for own in settings]
+    protocols = [cell_settings["protocol"] for cell_settings in settings]
     return [name for name in list_differing(settings) if varies_within(settings, name, protocols)]
 
 
 def list_paired_with_size(settings: Sequence[Settings]) -> list[str]:
     """Returns the settings that change only together with the size, such as those for which the
     experiment file lists one value per size."""
-    sizes = [(own["protocol"], own["nodes"]) for own in settings]
+    sizes = [(cell_settings["protocol"], cell_settings["nodes"]) for cell_settings in settings]
     return [
         name
         for name in list_varied_within_protocol(settings)
@@ -216,9 +237,10 @@ def name_rows(settings: Sequence[Settings], omitted_settings: Collection[str] = 
     shown = {*list_differing(settings)} - {*IN_COLUMNS, *omitted_settings}
     return [
         format_label(
-            own["protocol"], format_settings({name: own[name] for name in own if name in shown})
+            cell_settings["protocol"],
+            format_settings({name: cell_settings[name] for name in cell_settings if name in shown}),
         )
-        for own in settings
+        for cell_settings in settings
     ]
 
 
@@ -242,12 +264,17 @@ def name_variants(arms: Sequence[ComparableRuns]) -> list[str]:
         first, *_ = along_sizes = [row["settings"] for row in series]
         for name in list_differing(along_sizes):
             first[name] = ",".join(
-                dict.fromkeys(format_value(own.get(name)) for own in along_sizes)
+                dict.fromkeys(
+                    format_value(cell_settings.get(name)) for cell_settings in along_sizes
+                )
             )
         rows.append(cell_row.merge(series[0], {"nodes": 0, "faults": arm.conditions.get("faults")}))
     settings = find_varied(rows)
     shown = {*list_differing(settings)} - {"protocol"}
-    return [format_settings({name: own[name] for name in own if name in shown}) for own in settings]
+    return [
+        format_settings({name: cell_settings[name] for name in cell_settings if name in shown})
+        for cell_settings in settings
+    ]
 
 
 def make_naming_row(cell: Conditions) -> Row:
@@ -262,7 +289,8 @@ def make_naming_row(cell: Conditions) -> Row:
 
 
 def describe_script(cell: Conditions) -> dict[str, Any]:
-    """Returns the fields that only the rows of a script have."""
+    """Returns the fields that only the rows of a script have: the label under which the script
+    saved the runs, and a description of the faults that it injected."""
     label = {} if cell.label is None else {"label": cell.label}
     has_faults = cell.is_live and cell.faults
     return label | ({"faults_in_words": fault_names.name_live_faults(cell)} if has_faults else {})
@@ -289,6 +317,7 @@ def format_setting(name: str, value: Any, *, bare: bool = False) -> str:
         return f"loss {100 * value:.4g}%"
     if name == "faults" and not value:
         return "no faults"
+    # A long value, such as a file's contents, is shown as a hash or a serial number.
     abbreviation = long_values.find_stand_in(value)
     text = abbreviation or format_value(value)
     if bare or name in SHOWN_WITHOUT_NAME:
@@ -307,7 +336,8 @@ def format_value(value: Any) -> str:
 
 
 def name_loss(rows: Sequence[Row]) -> str:
-    """Returns the noun for `loss_ratio` in these rows, such as "loss" or "added loss"."""
+    """Returns the noun for `loss_ratio` in these rows: "loss", "loss per link", or "added loss" if
+    packets are also lost for other reasons. "Initial" marks a ratio that changes during a run."""
     noun = "added loss" if _has_other_loss(rows) else "loss"
     if _is_loss_per_link(rows):
         noun = "loss per link"
@@ -351,6 +381,7 @@ def describe_path_loss(rows: Sequence[Row]) -> str:
     """Returns the loss between hosts, as in `(39% between hosts)`, if the rows have one
     `loss_ratio` and their paths lose another fraction; otherwise "". Also "" if that ratio is only
     the initial one, or if it is 0 and not all rows have lossy links throughout."""
+    # "path_loss" holds the lowest and the highest loss ratio of the paths between hosts.
     ends = [100 * end for row in rows for end in row.get("path_loss") or ()]
     ratio, *others = {row["loss_ratio"] for row in rows}
     is_lossy = ratio or all(map(_has_lossy_links, rows))
@@ -394,10 +425,10 @@ def _qualify_parameters(rows: Sequence[Row], settings: Sequence[dict[str, Any]])
     any row, such as `fan_out`."""
     options = {name for row in rows for name in row.get("options") or ()}
     options |= {name for name in COMMON_OPTIONS if any(row.get(name) for row in rows)}
-    for row, own in zip(rows, settings, strict=True):
-        for name in options & row.get("parameters", {}).keys() & own.keys():
-            if f"topology.{name}" not in own:
-                own[f"topology.{name}"] = own.pop(name)
+    for row, cell_settings in zip(rows, settings, strict=True):
+        for name in options & row.get("parameters", {}).keys() & cell_settings.keys():
+            if f"topology.{name}" not in cell_settings:
+                cell_settings[f"topology.{name}"] = cell_settings.pop(name)
 
 
 def _split_impairments(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) -> None:
@@ -409,12 +440,12 @@ def _split_impairments(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) 
             continue
         if len({_NUMERIC_FIELD.sub(r"\1", text) for text in texts}) > 1:
             continue
-        for own, text in zip(settings, texts, strict=True):
-            del own[name]
+        for cell_settings, text in zip(settings, texts, strict=True):
+            del cell_settings[name]
             for part in text.split(";"):
                 place = part.partition("=")[0].split()[:-1]
                 for field, number in _NUMERIC_FIELD.findall(part):
-                    own[" ".join([name, *place, field])] = float(number)
+                    cell_settings[" ".join([name, *place, field])] = float(number)
 
 
 def _choose_fault_settings(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) -> None:
@@ -423,14 +454,14 @@ def _choose_fault_settings(rows: Sequence[Row], settings: Sequence[dict[str, Any
     `profile` (schedule of link changes) of a `weather` fault is always kept."""
     field_names = {tuple(row.get("fault_settings", ())) for row in rows}
     if len(field_names) > 1 or any("faults_in_words" in row for row in rows):
-        for row, own in zip(rows, settings, strict=True):
-            own["faults"] = row.get("faults_in_words") or row.get("faults")
+        for row, cell_settings in zip(rows, settings, strict=True):
+            cell_settings["faults"] = row.get("faults_in_words") or row.get("faults")
             for name in row.get("fault_settings", ()):
                 if not name.endswith(" profile"):
-                    own.pop(name, None)
+                    cell_settings.pop(name, None)
     elif any(field_names):
-        for own in settings:
-            own.pop("faults", None)
+        for cell_settings in settings:
+            cell_settings.pop("faults", None)
 
 
 def _add_unequal_rounds(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) -> None:
@@ -439,17 +470,17 @@ def _add_unequal_rounds(rows: Sequence[Row], settings: Sequence[dict[str, Any]])
     given = [{"round_s": row.get("given_round_s") or "auto"} for row in rows]
     given = [each if row.get("has_period") else {} for each, row in zip(given, rows, strict=True)]
     if varies_within(given, "round_s", (row["nodes"] for row in rows)):
-        for own, each in zip(settings, given, strict=True):
-            own |= each
+        for cell_settings, each in zip(settings, given, strict=True):
+            cell_settings |= each
 
 
 def _drop_program_defaults(settings: Sequence[dict[str, Any]]) -> None:
     """Removes the settings that the testbed chose for programs, unless they were varied. A program
     is the only kind of row without a `timing`."""
-    programs = [own for own in settings if "timing" not in own]
+    programs = [cell_settings for cell_settings in settings if "timing" not in cell_settings]
     for name in {*_CHOSEN_FOR_PROGRAMS} - {*list_varied_within_protocol(programs)}:
-        for own in programs:
-            own.pop(name, None)
+        for cell_settings in programs:
+            cell_settings.pop(name, None)
 
 
 def capitalize(text: str) -> str:

@@ -45,11 +45,11 @@ def load(
     trials = []
     finished = run_directory.read_trials(folder)[1]
     loaded = loaded or [analysis_cache.load_tables(path) for _, path in finished]
+    # The claims of an unfinished sweep stay open, because a missing trial might refute them.
     loaded = stored_claims.leave_open_if_unfinished(folder, loaded)
     for (point, path), stored in zip(finished, loaded, strict=True):
         tables = chosen_metrics.with_chosen_metrics(stored, metrics)
         if any(shared.values()):
-            # Replaces these entries of the manifest.
             tables = replace_manifest_entries(tables, **shared)
         trials.append(Trial(point, path, tables))
     return trials

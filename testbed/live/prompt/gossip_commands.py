@@ -1,4 +1,8 @@
-"""The commands for gossip at Mininet's prompt. Their docstrings are their help."""
+"""The commands for gossip at Mininet's prompt. Their docstrings are their help.
+
+A `Gossip` is the set of agents that one `gossip` command started, and `state.order` has their
+settings. A `Spread` reports the progress of one rumor.
+"""
 
 import importlib
 import re
@@ -139,9 +143,9 @@ class GossipCommands:
             for row in progress_tables.format_spread_rows(spread):
                 self._print(row)
             self._print(spread)
-            if spread.late:
+            if spread.late:  # a text on how far the machine fell behind
                 self._print(f"*** {spread.late}; the results may be inaccurate: increase round_s")
-            get_rumor(spread).check_balance()
+            get_rumor(spread).check_balance()  # warns of unexplained packet loss
         incomplete = [get_rumor(spread) for spread in spreads if spread.missing]
         waiting = [rumor for rumor in incomplete if not rumor.run.end]
         if not waiting:
@@ -189,6 +193,7 @@ class GossipCommands:
 
     def _print_configured_loss(self) -> None:
         hosts = {host.name for host in self._network.list_end_hosts()}
+        # The user's own `tc` commands may add lossy queues, or replace the testbed's loss setting.
         user_losses = user_netems.read_losses(self._network.links)
         losses: dict[float, list[tuple[str, str]]] = {}
         for direction, impairment in self._network.links.list_all():
@@ -298,9 +303,9 @@ class GossipCommands:
             raise UsageError(f"unknown router {name}; {suggest_names(name, counts['name'])}")
         recent = counts[counts["round"] >= counts["round"].max() - _LOAD_ROUNDS - 0.5]
         by_name = recent.groupby("name", sort=False)[["round", "packets", "bytes"]]
-        table, growth = by_name.last(), by_name.last() - by_name.first()
-        heading = f"per round (last {growth['round'].max():.0f})"
-        table[heading] = growth["packets"] / growth["round"]
+        table, increase = by_name.last(), by_name.last() - by_name.first()
+        heading = f"per round (last {increase['round'].max():.0f})"
+        table[heading] = increase["packets"] / increase["round"]
         controller = self._get_state().controller
         graph = controller.layout.graph
         levels = [] if routers else progress_tables.format_level_rows(graph, table[heading])
@@ -316,7 +321,7 @@ class GossipCommands:
             monitor = controller.monitor
             first, last = map(monitor.find_sample, recent["time_s"].iloc[[0, -1]])
             packets = last.load.core_packets - first.load.core_packets
-            rounds = growth["round"].max()
+            rounds = increase["round"].max()
             core = abbreviate_distinct_names(sorted(monitor.session.graph.cores))
             self._print(f"core {core}: {packets / (rounds or 1):.1f} packets per round")
 

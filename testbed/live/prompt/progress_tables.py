@@ -15,11 +15,13 @@ lazy from testbed.live.spread import Spread, get_rumor
 lazy from topologies.graph import Graph
 
 _MAX_SUBNET_COLUMNS = 8
-"""Up to this many subnets each get a column. If there are more, one column counts the subnets."""
+"""Up to this many subnets each get a column. If there are more, a single column shows how many
+subnets the rumor has reached."""
 _FEW_ROUTERS = 8
 """A network with at most this many routers needs no summary by level."""
 _IDLE_ROUNDS = 5
-"""After this many rounds without a newly reached host or a change, rows are omitted."""
+"""Rows are omitted after this many rounds without a newly reached host, a fault or a link
+change."""
 _DETECTOR_ROUNDS = 60
 """The command `watch` gives up after this many rounds without a new report. Cassandra takes 30 to
 45 rounds to declare a host dead."""
@@ -56,7 +58,8 @@ class _SpreadTable:
         # A step is 1 if a node got the rumor or restarted with it, and -1 if it was killed.
         steps = self._rumor.list_reach_steps()
         has_rumor = {node: step > 0 for at, node, step in steps if run.round_of(at) <= until}
-        # A kill after the last arrival may have completed the rumor.
+        # Killing the last host without the rumor also completes it, so the final row uses the run's
+        # own set of live hosts.
         alive = run.alive if until >= spread.rounds else self._list_alive_at(until)
         live = Counter(subnets[node] for node in alive)
         reached = Counter(subnets[node] for node in alive if has_rumor.get(node))
@@ -83,7 +86,7 @@ def format_spread_rows(spread: Spread) -> Iterator[str]:
     has timed out, or is cut off from the missing hosts."""
     rumor = get_rumor(spread)
     run = rumor.run
-    rumor.monitor.reopen(run)
+    rumor.monitor.reopen(run)  # a complete rumor is incomplete again if a host has restarted
     table = _SpreadTable(spread)
     yield table.format_row(*table.headings)
     next_sample, is_skipping = 1, False
@@ -156,7 +159,6 @@ def format_detector_rows(controller: RunController) -> Iterator[str]:
             (node, other)
             for node in monitor.alive
             for other in range(state.nodes)
-            # No path between them.
             if other not in monitor.alive or state.are_disconnected(node, other)
         }
         if latest == unreachable:

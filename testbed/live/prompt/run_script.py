@@ -80,6 +80,8 @@ def run(
         prepare(classes)
         tc_emulation.install(report_failure, abort_script)
         machine_interfaces.install(lambda interface: warn(f"ignored: {interface}"))
+        # `at_end` is an `ExitStack` that closes after the script. Scripts seldom read the output of
+        # their commands, so `report_notes` repeats the messages of `sudo`.
         at_end.callback(sudo.report_notes, warn)
         at_end.callback(_check_remaining_links)
         # Make an interface lose its carrier while the other end of its link is down.
@@ -113,6 +115,8 @@ def _check_remaining_links() -> None:
 
 
 def _open_topo(chosen: topos.Chosen) -> None:
+    """Builds the `Topo` that was chosen from the script, and opens the command line on it.
+    `chosen.left_out` lists the unsupported options and the script's other topologies."""
     if chosen.left_out:
         warn(f"ignored: {'; '.join(chosen.left_out)}")
     with mininet.net.Mininet(topo=chosen.topo, **chosen.options) as net:

@@ -1,9 +1,12 @@
 """Measures the core load for `Gossip.core_load` and `Gossip.measure_load`.
 
-This module chooses the rumors and the measurement intervals. `measuring` counts the packets of each
-interval, and keeps them for the next save. A run is saturated if all hosts gossip its rumor
-throughout. Its load is steady if the first measured round is known to have the same mean as all
-later ones. `gossip.order` has the settings with which the agents were started.
+This module chooses the rumors and the measurement intervals. `gossip.measurer` counts the packets
+of each interval, and keeps them until the script saves its results. `gossip.order` has the settings
+with which the agents were started.
+
+A run is saturated if all hosts gossip its rumor throughout. `can_saturate` says that the protocol
+allows this, because it never stops. The load is steady if the first measured round is known to have
+the same mean as all later ones.
 """
 
 import math
@@ -46,8 +49,10 @@ def measure_current_load(gossip: GossipState, rounds: float) -> float:
             "not all hosts are gossiping yet, so the load is lower; missing: "
             f"{abbreviate_distinct_names(missing)}"
         )
+    # `balance` compares the numbers of sent, received and lost packets, to find unexplained loss.
+    # If the machine falls behind, the interval is repeated and that comparison starts afresh. So
+    # check the traffic of the running rumors first.
     if monitor.running:
-        # Repeating a late interval discards all unchecked losses, so check the earlier ones now.
         controller.balance.check()
     else:
         controller.balance.begin()
@@ -91,7 +96,8 @@ def measure_saturated_load(gossip: GossipState, rounds: int | None, repeats: int
                         f"{spread}; to measure the load from the other hosts, call core_load()"
                     )
             controller.monitor.wait(saturation.plan_timer_warm_up(cell) * round_s)
-            # A rumor tends to complete between loss bursts, which would bias the measurement.
+            # A rumor tends to complete while no link is in a loss burst, which would bias the
+            # measurement. So draw new random states for the links' loss models.
             for shaper in controller.links.list_shapers():
                 shaper.redraw_states()
             rumors = [get_rumor(spread) for spread in spreads]
@@ -108,6 +114,7 @@ def _measure_rumors(
     runs = [rumor.run for rumor in rumors]
 
     def end_half_of_runs() -> list[Run]:
+        """Reduces the load on a machine that has fallen behind, and returns the remaining runs."""
         gossip.controller.end_runs([runs.pop() for _ in range(len(runs) // 2)])
         return runs
 

@@ -135,6 +135,7 @@ def _describe_results(result: Standing) -> list[str]:
     texts = standing_lines.list_shown_texts(
         result, [row for row in result.rows if not row.from_model]
     )
+    # A user's protocol may miss a predicted constant that is specific to the lecture's protocol.
     texts += standing_lines.describe_other_constants(result)
     # The claim is about growth, but the runs had only one network size.
     if result.needs_more_sizes:
@@ -143,9 +144,9 @@ def _describe_results(result: Standing) -> list[str]:
 
 
 def _select_stated_verdicts(rows: Sequence[Verdict], parts: Mapping[str, Part]) -> list[Verdict]:
-    """Returns the verdicts that get a sentence on the page. That is the decisive verdict if it does
-    not hold. Otherwise it is one verdict for each statement of the claim, from the strongest
-    evidence."""
+    """Returns the verdicts that get a sentence on the page. If the claim does not hold, that is
+    only the verdict that decided it. Otherwise it is one verdict for each statement of the claim.
+    Emulated runs are preferred to simulated ones, and those to mathematical models."""
     rows = sorted(rows, key=lambda row: (row.evidence != "emulated", row.from_model))
     # `says` is a part's sentence for readers, and is empty if it has none.
     says = {name: part.says for name, part in parts.items()}
@@ -202,13 +203,14 @@ def _explain_untested_parts(
     claim's experiments that a short validation did not run."""
     sentences = []
     if count := len(_list_untested_parts(rows, parts)):
-        whole = sum(not part.check for part in parts.values())
+        total = sum(not part.check for part in parts.values())
         sentences.append(
-            f"{count} of its {whole} parts {'were' if count > 1 else 'was'} not tested."
+            f"{count} of its {total} parts {'were' if count > 1 else 'was'} not tested."
         )
     if left_out:
         names = f"experiment{'s' if len(left_out) > 1 else ''} {', '.join(left_out)}"
         return " ".join([*sentences, f"Only a longer validation runs the {names}."])
+    # `skipped` is the reason why a part was not tested. Unmet assumptions are reported separately.
     reasons = dict.fromkeys(row.skipped for row in rows if row.skipped and not row.assumption)
     return " ".join([*sentences, *(f"{text[:1].upper()}{text[1:]}." for text in reasons)])
 
@@ -216,5 +218,5 @@ def _explain_untested_parts(
 def _list_untested_parts(rows: Sequence[Verdict], parts: Mapping[str, Part]) -> list[str]:
     """Returns the parts of a claim that have no verdict, if some others have one."""
     tested = {row.part for row in rows if row.verdict != NOT_RUN}
-    left = [name for name, part in parts.items() if not part.check and name not in tested]
-    return left if tested else []
+    untested_names = [name for name, part in parts.items() if not part.check and name not in tested]
+    return untested_names if tested else []

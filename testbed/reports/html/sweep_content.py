@@ -48,10 +48,11 @@ def load_sweep_content(
     shown = limit_replays(replays)
     keys = list(dict.fromkeys(key for point in points for key in point))
     experiment = tables[0].manifest["experiment"]
-    healths = [each.health for each in tables]
-    reasons = dict.fromkeys(reason for each in healths for reason in each["reasons"])
+    health_reports = [each.health for each in tables]
+    reasons = dict.fromkeys(reason for each in health_reports for reason in each["reasons"])
     verdicts = [*evaluate(map(SweepTrial, tables, points)).verdicts]
-    # The `answer` has the summary sentence (`headline`), the results table and its notes.
+    # The `answer` has the summary sentence (`headline`), the results table and its notes
+    # (`remarks`). The page keeps it as `_found`.
     answer = assembly.make_answer(rows, verdicts, keys)
     progress = sweep_trials.describe_unfinished(len(tables), len(plan["trials"]))
     content = Content(
@@ -75,11 +76,14 @@ def load_sweep_content(
         ],
         epidemics=shown,
         left_out=len(replays) - len(shown),
+        # Whether the measurements are reliable. "unexplained" lists unexplained packet loss.
         health={
-            "ok": all(each["ok"] for each in healths),
+            "ok": all(each["ok"] for each in health_reports),
             "reasons": list(reasons),
-            "unexplained": [text for each in healths for text in each.get("unexplained", ())],
-            **count_repeated_runs(healths),
+            "unexplained": [
+                text for each in health_reports for text in each.get("unexplained", ())
+            ],
+            **count_repeated_runs(health_reports),
         },
         runs=sum(len(each.runs) for each in tables),
         voided=sum(len(each.runs) - len(each.valid_runs()) for each in tables),
@@ -89,7 +93,7 @@ def load_sweep_content(
         notes=[
             *describe_changed_settings(tables, rows, keys),
             *clock_lines.describe_runs(tables),
-            *text_tables.list_program_warnings(healths),
+            *text_tables.list_program_warnings(health_reports),
         ],
     )
     return content, tables

@@ -2,7 +2,8 @@
 
 The `kind` of a run is a single multicast, a "stream" of multicasts, or "saturated" (all hosts
 gossip from the start). A run lasts at most `horizon_rounds`, and continues for `linger_rounds`
-after the last delivery. `clock = "skip"` selects virtual time.
+after the last delivery. In a stream, each source sends `messages` multicasts over `sending_s()`
+seconds. `clock = "skip"` selects virtual time.
 """
 
 from dataclasses import replace
@@ -26,13 +27,13 @@ _MIN_PROGRAM_STARTS = 5
 interval."""
 
 _RUNS_PER_PROGRAM_START = 5
-"""Runs share a start of an external program, because it takes several seconds. With five network
-sizes of 80 runs each, there are still 80 starts. The built-in latency claim needs 59 samples to
-show that 95% of the runs reach every host."""
+"""Starting an external program takes several seconds, so this many runs share one start. Five
+network sizes with 80 runs each then give 80 starts, which count as 80 samples. That is enough for
+the built-in latency claim, which needs 59 to show that 95% of the runs reach every host."""
 
 _PROGRAM_START_S = 7.0
-"""The usual time to start an external program, measure its idle traffic, and wait for that traffic
-again after the runs."""
+"""The usual time to start an external program, measure its idle traffic, and wait after the runs
+until its traffic has returned to the idle level."""
 
 
 def expected_s(cell: Cell) -> float:
@@ -85,6 +86,7 @@ def estimate_runs_s(cell: Cell) -> float:
         return ceil(run.repeats / concurrent_runs) * stream_s
     rounds = min(_estimate_rounds_to_all(cell) + run.linger_rounds, run.horizon_rounds)
     if not (find_fixed_concurrency(cell) or cell.faults):
+        # The multicasts overlap, and start at intervals of `compute_spacing_s`.
         return run.repeats * compute_spacing_s(cell) + rounds * round_s
     return run.repeats / min(concurrent_runs, run.repeats) * rounds * round_s
 

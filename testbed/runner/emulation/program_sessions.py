@@ -6,7 +6,9 @@ terminal matches the patterns in its description, it gets a second attempt with 
 
 The *description* is the program's TOML file. `boot` is the serial number of a network. A
 `Replicate` is the record of one run. Its `order` is the start command for the agents, in which
-`run` is the run's number. Its `reasons` say why the run is void.
+`run` is the run's number. Its `reasons` say why the run is void. `tables.replicates` buffers the
+runs until a checkpoint writes them, and `checkpointed_tables` is empty until that first happens on
+the current network.
 """
 
 import warnings
@@ -101,6 +103,7 @@ class ProgramSessions:
         """Adds the program's own counts to the report of a finished session, and an error if no
         host has reported any multicast. Raises `BrokenProgram` if the program never became
         reachable."""
+        # A program may just be slow to start, so this error is postponed until the session ends.
         if self.findings.error_at_end:
             raise BrokenProgram(self.findings.error_at_end)
         has_multicasts = any(cell.run.messages for cell in cells)
@@ -108,7 +111,7 @@ class ProgramSessions:
         if expects_reports and not self._tables.network.has_reports:
             reason = explain_missing_reports(program, self.findings.is_impaired)
             report.errors.insert(0, f"{cells[0].protocol}: {reason}")
-        # The description may have patterns for statistics that the program prints itself.
+        # `counts` has the description's patterns for statistics that the program prints itself.
         if program.counts:
             texts = (log.decode(errors="replace") for log in logs.values())
             report.facts["counts"] = program.counted(texts)

@@ -22,9 +22,10 @@ def describe_hierarchies(
     """Returns a line on the core and the groups of each network, and another one if the core counts
     some packets more than once. A radio field gets none.
 
-    Each network is a tuple of its name, its graph, and `counting_returns`. These are the routers
-    that count the packets which they send straight back into the core, so that these packets can be
-    subtracted from its load. None stands for all routers.
+    Each network is a tuple of its name, its graph, and `counting_returns`. A *return* is a packet
+    that leaves the core, and that the next router sends straight back into it. `counting_returns`
+    names the routers that count returns, so that they can be subtracted from the core's load. None
+    stands for all routers.
     """
     graphs = defaultdict(list)
     for name, graph, counting_returns in networks:
@@ -78,8 +79,10 @@ def _find_route_counted_twice(
 ) -> tuple[str, ...]:
     """Returns a route between two hosts whose packets add more than 1 to the core's load; () if
     none."""
+    # Only a script's own routes, or a shortest path that re-enters the core, can count twice.
     if not (graph.static_paths or graph.find_reentry()):
         return ()
+    # The hosts of a sender or receiver group share their paths, so one host represents each group.
     for receivers, paths in zip(graph.receiver_groups, trace_paths(graph), strict=True):
         exits, returns = find_exits(graph, paths), find_returns(graph, paths, counting_returns)
         counts = exits.sum(axis=0) - returns.sum(axis=0)

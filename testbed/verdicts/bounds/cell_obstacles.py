@@ -2,11 +2,13 @@
 
 For example, its workload may lack the claimed metric. `reliability` checks the measured figures.
 
-A `Bound` is a parsed claim. A `Flaw` is a reason why a measurement is unreliable or missing, and
-its remedy is a `Change` to the experiment. The `kind` of a run is "dissemination" (one multicast),
-"stream" (a series of them) or "saturated". A metric's `NEEDS` tests whether runs can have it,
-`TRACED` says that it comes from the agents' traces, and `OF` says whether it has a value per run or
-per batch of runs.
+A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`. If `per_run`
+is set, the fraction `share` of the runs must meet them. A `Flaw` is a reason why a measurement is
+unreliable or missing, and its remedy is a `Change` to the experiment.
+
+The `kind` of a run is "dissemination" (one multicast), "stream" (a series of them) or "saturated".
+A metric's `NEEDS` tests whether runs can have it, `TRACED` says that it comes from the agents'
+traces, and `OF` says whether it has a value per run or per batch of concurrent runs.
 """
 
 import math
@@ -91,6 +93,7 @@ def _check_round_length(metric: str, cell: Conditions) -> Flaw | None:
     """Returns a flaw if a metric depends on a round length that was adapted to the machine. That
     happens if the claim was added after the first runs."""
     round_s = cell.run.planned_round_s
+    # `run.round_s` is set if the user fixed the length. `rounds_s` lists the lengths actually used.
     if cell.run.round_s or {*cell.rounds_s} <= {round_s}:
         return None
     if not depends_on_round(

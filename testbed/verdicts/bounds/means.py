@@ -2,13 +2,14 @@
 
 That *betting test* is nonparametric, and stays valid while runs are added. It allows for rare runs
 that the sample lacks, with values up to a cap. Without a cap, no number of runs could confirm an
-upper limit. Loads have Student's t-test instead; see `is_load`.
+upper limit. Loads are tested with Student's t-test; see `is_load`.
 
 A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
 `bound.is_met_by(x)` says whether x meets them. A `ComparableRuns` has the runs of one protocol
 under one set of conditions: all their `rows`, the `valid_runs`, which are not void, and their
 settings in `cells`. A `Finding` is a test result. Its `blocks` are reasons against any verdict, and
-its `doubts` are reasons why the claim can be refuted but not confirmed.
+its `doubts` are reasons why the claim can be refuted but not confirmed. `p_support` and `p_refute`
+are the p-values for confirming and for refuting the claim.
 """
 
 import math
@@ -46,10 +47,10 @@ _MIN_CAP_ROUNDS = 40
 """The lowest cap on a time, which equals the default time limit of a run. Otherwise a shorter time
 limit would make a claim easier to confirm."""
 _CAP_FACTOR = 20
-"""Without a time limit or a range, a rare run is assumed to be at most this many times the limit.
-The needed runs grow in proportion to it."""
+"""If a metric is not a time and has no known maximum, its cap is this many times the claimed limit.
+The number of runs needed to confirm a claim grows in proportion to this factor."""
 _MAX_RUNS = 10**9
-"""A mean that needs more runs counts as equal to its limit."""
+"""If a verdict would need more runs than this, the mean is treated as equal to its limit."""
 
 
 class _TestResult(NamedTuple):
@@ -70,10 +71,11 @@ def is_load(metric: str, cell: Conditions) -> bool:
 
 
 def needs_fixed_sample(bound: Bound, cell: Conditions) -> bool:
-    """Returns whether a claim has a binomial, Welch's or Student's test in a cell. Their error
-    rates rise if the number of runs depends on the data."""
+    """Returns whether a claim is tested in this cell with a binomial test, or with Welch's or
+    Student's t-test. Their error rates rise if the number of runs depends on the data."""
     if bound.baseline or not bound.applies_to_mean:
         return True
+    # `grows` marks a claim about a growth rate.
     return not (bound.grows or bound.metric in PERCENTILES) and is_load(bound.metric, cell)
 
 
@@ -162,11 +164,13 @@ def check_unfinished_values(
 ) -> Iterator[Flaw]:
     """Yields the flaws of a mean that includes infinite values, or runs that ended too early."""
     rows = censoring.mark_unfinished_runs(bound, cell.valid_runs, tables)
+    # A run is "short" if it ended while its value could still have grown.
     is_short, bias = cost_period.is_cut_short(rows) & display(bound.metric).cost, Bias.TOO_LOW
     if bound.metric in rows and len(rows):
         is_short = censoring.find_lower_limits(bound, rows, tables).notna()
         is_infinite = rows[bound.metric] == math.inf
         if count := (is_infinite & ~is_short).sum():
+            # `share` is the fraction of the runs that must meet the limit.
             median = format_expect_argument(replace(bound, mean=False, share=0.5))
             action = "Test a weaker claim, on the median"
             reason = f"in {count} of {len(rows)} runs the value is infinite, so there is no mean"
@@ -184,6 +188,7 @@ def check_unfinished_values(
 def _collect_values(metric: str, cell: ComparableRuns, tables: RunTables) -> pd.Series[float]:
     """Returns the metric's value in each valid run or batch that has one. The index is the number
     of the run, or of the batch's first run."""
+    # A batch is a group of concurrent runs whose packets the routers counted together.
     if metrics.load(metric).OF == "batch":
         rows, key = reliability.select_batches(cell, tables), "first_run"
     else:
@@ -294,6 +299,7 @@ def _apply_betting_test(values: Floats, limit: float, worst: float, tests: int) 
 
 def suggest_median(bound: Bound, cell: ComparableRuns, tables: RunTables) -> tuple[str, ...]:
     """Returns a note if the same limit on the median is likely to hold; otherwise nothing."""
+    # A "run_share" metric is a fraction of the runs, and has no useful median.
     if metrics.load(bound.metric).OF != "run" or traits(bound.metric).kind == "run_share":
         return ()
     median = _collect_values(bound.metric, cell, tables).median()

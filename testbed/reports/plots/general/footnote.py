@@ -2,7 +2,8 @@
 about the comparison, and the conditions of the runs.
 
 The *general plot* shows any metrics against any settings, with one point per cell. A cell's `row`
-is its row in the results table. The *horizon* is the time limit of a run.
+is its row in the results table. `plot.layout.y` lists the plotted metrics, and `plot.layout.x` the
+settings on the x-axis. The *horizon* is the time limit of a run.
 """
 
 import math
@@ -165,7 +166,7 @@ class Footnote:
 
     def _explain_lower_bounds(self) -> Iterator[str]:
         """Yields sentences on the arrows at points that are only lower bounds. That happens if
-        virtual time ignored the links' rate limits (`omits_transmission_delay`), or if runs did not
+        virtual time ignored the links' rate limits (`omits_delay`), or if runs did not
         finish, for example because they were stopped at the horizon (`is_stopped`)."""
         all_points = [point for point in self.plot.points.values() if not point.omits_delay]
         if len(all_points) < len(self.plot.points):
@@ -181,6 +182,7 @@ class Footnote:
             bounds = filter(
                 None, (point.cell.lower_bounds.get(point.metric) for point in all_points)
             )
+            # `left_out` counts the unfinished runs that do not contribute to a lower bound.
             if any(bound.left_out and math.isfinite(bound.value) for bound in bounds):
                 yield "These points exclude runs with no measured time."
 
@@ -193,6 +195,7 @@ class Footnote:
             fraction = figures.make_figure(name).mean(next(rows)).value
             label, _ = labels.describe_metric(name, self.plot.cells)
             yield f"{label.capitalize()}: {fraction:.0%} in every run."
+        # The key `(None,)` groups the cells that lack the setting on the x-axis.
         if self.plot.layout.kind == "lines" and (None,) in group_cells(
             self.plot.cells, self.plot.layout.x
         ):
@@ -201,7 +204,8 @@ class Footnote:
             yield growth_lines.FOOTNOTE
 
     def _explain_threshold_marks(self) -> Iterator[str]:
-        """Yields a sentence on the cheapest cell that meets the thresholds, and on percentiles."""
+        """Yields sentences on the user's numeric limits (thresholds): on the frame around the
+        cheapest cell that meets them, and on limits for percentiles."""
         marked = (point.cell for point in self.plot.points.values() if math.isfinite(point.value))
         yield from (f"Framed: {cell.cheapest}." for cell in marked if cell.cheapest)
         if self.plot.percentiles:
