@@ -1,11 +1,11 @@
 """A server that forks one process for each node.
 
-    python -m agents.runtime.fork_server --hosts FILE --trace DIR --number 0 [NAME...]
-    0<>SOCKET
+    python -m agents.runtime.fork_server --hosts FILE --trace DIR --number 0 [PROTOCOL...]
 
-It accepts the same commands as `agents.runtime.shared_process`. It forwards them to its nodes, and
-forwards their reports to the runner. The nodes share the memory of the protocols and modules that
-it has loaded. When it ends, they end with it.
+Its standard input is a socket to the runner, on which it accepts the same commands as
+`agents.runtime.shared_process`. It forwards them to its nodes, and forwards their reports to the
+runner. The nodes share the memory of the protocols and modules that it has loaded. When the server
+exits, so do the nodes.
 """
 
 from __future__ import annotations
@@ -131,7 +131,7 @@ class ForkServer(SharedProcess):
             self.channel.close()
             gc.enable()
             make_watchdog().start()
-            self.warm_up.run_protocols(rounds=3)
+            self.warm_up.run_protocols(rounds=3)  # a dry run, so that the first round is not slow
             driver.storage = StableStorage(f"{self.folder}/{driver.node}.kept")
             driver.loop(Trace(f"{self.folder}/{driver.node}.trace"))
             status = 0

@@ -283,7 +283,7 @@ class Gossip:
                 "round": elapsed_ns / 1e9 / self.round_s,
                 "kind": kinds * len(samples),
                 "name": names * len(samples),
-                # The columns are the packets and bytes with data, and then those without.
+                # Columns 0 and 1 of `amounts` count data messages; 2 and 3 count all other types.
                 "packets": amounts[:, 0] + amounts[:, 2],
                 "bytes": amounts[:, 1] + amounts[:, 3],
             }

@@ -2,7 +2,8 @@
 
 There are two kinds of network. One that is built from a `Graph` has a single `Shaper`, which
 impairs the ports of its routers. In one that Mininet builds, from a `Topo` or node by node, each
-`TCLink` has a `Cable` with its own shaper.
+`TCLink` has a `Cable`, an object that impairs both directions of that link with its own shaper.
+A shaper's *backend* is the mechanism that drops and delays packets, such as netem.
 """
 
 import random
@@ -27,9 +28,9 @@ type Direction = tuple[str, str]
 type DirectionFilter = Callable[[str, str], bool]
 """Returns whether the direction from a sender to a receiver is selected."""
 type Ports = dict[tuple[str, str], Port]
-"""Ports by router name and `Port.way`, which names a device and a direction, as in "p3 in". A
-`Shaper` uses the same keys: its `wanted` has the requested ports, and `placed` the installed
-ones."""
+"""A `Port` is one direction of a router's interface, with its impairment. The keys are the router's
+name and `Port.way`, such as "p3 in". A `Shaper` uses the same keys: its `wanted` has the requested
+ports, and `placed` the installed ones."""
 
 
 class LinkImpairments:
@@ -184,7 +185,7 @@ class LinkImpairments:
                 self._ports = ports
             return
         backend = choose_for([*ports.values()], BACKENDS)
-        # A port's `later` has examples of the impairments that it must be ready to get later.
+        # A sample impairment in `later` tells the backend that the port may get loss afterwards.
         later = (Impairment(loss_ratio=0.5),) if backend.changes else ()
         wanted = [replace(port, later=later) for port in ports.values()]
         if seed is None:

@@ -42,7 +42,7 @@ lazy from testbed.live.link_losses import tabulate_losses
 
 
 class InstrumentedNetwork(net.Network):
-    """The methods that `Network` shares with the network of a prompt.
+    """The methods that `Network` shares with a network that was opened in the Mininet CLI.
 
     It has no constructor, because `add_instruments` adds it to the bases of an existing object.
     """
@@ -89,6 +89,7 @@ class InstrumentedNetwork(net.Network):
         try:
             self._live_state.stop()
         finally:
+            # If the user already knows of an overload, the base class warns instead of raising.
             self._has_void_runs = self._live_state.has_reported_overload
             super().stop()
 
@@ -233,7 +234,7 @@ class Network(InstrumentedNetwork):
                 saved = _format_dict_parameters(saved)
             # `origin` records the topology and parameters that the user asked for, for saved runs.
             self._live_state.origin = Origin(topology.name, saved)
-            for override in topology.overrides:
+            for override in topology.overrides:  # each says which impairment replaced another
                 notices.warn(f"{topology.name}: {override}")
             parameters, self._loss_to_add = {"shaped": False}, 0.0
         if os.geteuid() != 0:
@@ -286,7 +287,7 @@ class Network(InstrumentedNetwork):
 
 def add_instruments(network: net.Network) -> None:
     """Gives a running network the methods of `Network`. Its class may be defined by a script.
-    Raises `UsageError` in virtual time, which cannot pass at a prompt."""
+    Raises `UsageError` in virtual time, which does not advance while the CLI waits for input."""
     if isinstance(network, Network) and get_network_state(network).links.clock == "skip":
         virtual_time.reject("the prompt")
     kind = type(network)

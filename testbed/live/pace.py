@@ -50,8 +50,9 @@ def describe_shared_state(order: StartCommand, graph: Graph) -> str:
 
 
 def choose_concurrency(order: StartCommand, graph: Graph, datagram_cost: int) -> int:
-    """Returns how many rumors all hosts can gossip within an experiment's default
-    `datagrams_per_s`. `datagram_cost` is the relative CPU cost of a datagram in the shaper."""
+    """Returns how many rumors can spread at once without exceeding an experiment's default sending
+    rate. `datagram_cost` is the factor by which emulating loss and delay raises the CPU time per
+    datagram."""
     if describe_shared_state(order, graph):
         return 1
     rumor_datagrams_per_s = (
@@ -63,7 +64,8 @@ def choose_concurrency(order: StartCommand, graph: Graph, datagram_cost: int) ->
 
 def split_rounds(rounds: float, round_s: float) -> list[float]:
     """Divides a load measurement into intervals, and returns the rounds of each. All but the last
-    are whole numbers, because synchronous hosts send in bursts."""
+    are whole numbers: hosts with synchronized timers send in one burst per round, so a partial
+    round would bias the load."""
     count = math.ceil(rounds / max(int(late_runs.LOAD_INTERVAL_S / round_s), _INTERVAL_ROUNDS))
     starts = [rounds * index // count for index in range(count)]
     return [*map(float, np.diff([*starts, rounds]))]

@@ -1,7 +1,8 @@
 """Starts and stops the agents on a running network, and their runs.
 
-Each multicast is a run, as in experiments. This module also checks whether the links have kept up
-with the runs, and whether they have lost only the packets that they were configured to lose.
+Each multicast is a run, as in experiments. This module also checks that the shapers, which emulate
+the links' loss and delay, released packets on time, and that no packets were lost beyond the
+configured loss (the *packet balance*).
 """
 
 import time
@@ -92,7 +93,7 @@ class RunController:
         self.check_link_lateness()
         impairments = self.links.read_by_direction().values()
         is_lossy_or_slow = any(each.loss_ratio or each.rate_mbit for each in impairments)
-        # `findings` collects warnings about an external program, some of which depend on this.
+        # Some warnings about an external program (`findings`) depend on the network's impairments.
         monitor.session.findings.is_impaired |= bool(monitor.changes) or is_lossy_or_slow
         monitor.stop(runs)
         self._wait_until_drained()
@@ -102,19 +103,22 @@ class RunController:
     def _wait_until_drained(self) -> None:
         """Waits until no packet is in flight, unless some host is still sending."""
         monitor = self.monitor
-        # The agents have discarded those of the stopped runs.
-        if monitor.session.virtual_time_fleet:
+        # In virtual time, the agents discard the packets of a run when it stops.
+        is_virtual_time = bool(monitor.session.virtual_time_fleet)
+        if is_virtual_time:
             return
         deadline_s = time.monotonic() + _MAX_DRAIN_S
         previous = monitor.sample()
-        # The `fleet` is the hosts' processes. External programs may also send between runs.
-        if not monitor.session.fleet.is_silent_between_runs or monitor.list_gossiping_runs():
+        # External programs may keep sending between runs, so the counters might never settle.
+        host_processes = monitor.session.fleet
+        if not host_processes.is_silent_between_runs or monitor.list_gossiping_runs():
             return
         while time.monotonic() < deadline_s:
             time.sleep(_QUIET_S)
             sample = monitor.sample()
             is_unchanged = np.array_equal(sample.load.amounts, previous.load.amounts)
-            if is_unchanged and not any(shaper.held() for shaper in self.links.list_shapers()):
+            delayed_packets = (shaper.held() for shaper in self.links.list_shapers())
+            if is_unchanged and not any(delayed_packets):
                 return
             previous = sample
 
@@ -179,13 +183,15 @@ class RunController:
         if overload and not lateness:
             lateness = VoidReason(overload)
         for run in self.monitor.running:
+            # Skip a run that was already complete (`closed`) at the previous check.
             if run.closed is None or run.closed.time_ns > self._links_checked_ns:
                 run.link_lateness = run.link_lateness or lateness
         self._links_checked_ns = self.monitor.session.now_ns()
         return lateness.text if lateness else ""
 
     def warn_of_unexplained_loss(self, since_ns: int, until_ns: int = 0) -> None:
-        """Warns if the packet balance has failed in an interval, which ends now by default."""
+        """Warns if packets were lost beyond the configured loss in an interval, which ends now by
+        default."""
         check = self.balance.get_result(since_ns, until_ns or self.monitor.session.now_ns())
         if check.error:
             notices.warn(f"no verdict will use these runs: {check.error}")

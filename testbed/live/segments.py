@@ -1,4 +1,4 @@
-"""Divides a live network at its routers, so that the packet balance can locate lost datagrams.
+"""Divides a live network at its routers, so that unexplained packet loss can be located.
 
 A segment is either one direction of a link between two routers, or a LAN: hosts, switches and links
 that no router separates. Its name gives its location: "r0 to r2", or "between r2 and h3, h4".
@@ -18,7 +18,7 @@ class Segments:
         """Finds the segments between `routers`, the nodes that count the agents' datagrams."""
         graph = layout.graph
         self._neighbours: dict[tuple[str, str], str] = {}
-        """A node in each subnet or link that a router is attached to, by the names of both."""
+        """Maps (router, attached subnet or link) to a node that the router reaches that way."""
         if layout.interface_targets is None:  # the network was built from the graph
             for name in routers:
                 for other, link in graph.adjacent(name).items():

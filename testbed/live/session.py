@@ -138,7 +138,7 @@ class LiveSession(Session):
         return counts + [count for switch in self._switches for count in switch.read()]
 
     def read_hosts(self) -> dict[str, kernel_counts.Namespace]:
-        """Returns the kernel's counts of each host, by its name."""
+        """Returns the kernel's network statistics for each host, by host name."""
         with restore_netns():
             return {
                 name: kernel_counts.read_namespace(netns, "snmp", port=PORT)
@@ -154,7 +154,7 @@ class LiveSession(Session):
         return {(graph.router_of(h).name, h.name): drops.ports.get(h.name, 0) for h in graph.hosts}
 
     def describe_counter_error(self) -> str:
-        """Returns why the counts by run are too low; empty if they are right."""
+        """Returns why the routers' per-run packet counts are too low; "" if they are correct."""
         routers = abbreviate_distinct_names(
             self.run_counters.miscounted if self.run_counters else ()
         )
@@ -164,7 +164,7 @@ class LiveSession(Session):
         )
 
     def read_by_run(self) -> dict[str, RouterReading] | None:
-        """Reads each router's counters by run. Returns None for an external program or if switches
+        """Reads each router's per-run counters. Returns None for an external program or if switches
         count packets, because those counters cannot tell runs apart."""
         if self.run_counters is None:
             return None

@@ -46,7 +46,8 @@ class SpreadSeries:
 
 
 def list_series(gossip: GossipState) -> list[SpreadSeries]:
-    """Returns a series for each multicast, and for a failure detector's time before them."""
+    """Returns a series for each multicast. If the protocol detects failures, the period before the
+    first multicast may also get one."""
     series = []
     detector_run = gossip.detector_run
     if detector_run and (len(detector_run.samples) > 2 or not gossip.spreads):
@@ -110,6 +111,7 @@ def _list_changes(gossip: GossipState, run: Run) -> list[Change]:
 def _compute_reach_curve(gossip: GossipState, rumor: Rumor) -> tuple[list[float], list[int]]:
     """Returns the rounds at which the number of live hosts with the rumor changed, and that number
     after each change."""
+    # A step is (time in ns, node, change), where the change in the number of hosts is 1 or -1.
     run, steps = rumor.run, rumor.list_reach_steps()
     if run.closed and run.start_ns < get_rumor(gossip.spreads[-1]).run.start_ns:
         steps = [step for step in steps if step[0] <= run.closed.time_ns]

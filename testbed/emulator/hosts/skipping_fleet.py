@@ -17,7 +17,11 @@ advanced past its arrival."""
 
 
 class SkippingFleet(SharedProcesses):
-    """A fleet whose clock starts at 0, and advances only on a `Skip` command."""
+    """The runner's handle on the agents of all hosts (the *fleet*) in virtual time.
+
+    Their clock starts at 0, and advances only during a *skip*. This is a command to run the agents
+    until a given time, or until a goal is reached, such as delivery to all hosts.
+    """
 
     module = "testbed.emulator.hosts.skipping_process"
 
@@ -30,9 +34,9 @@ class SkippingFleet(SharedProcesses):
         self.last_message_ns = 0
         """When a node last sent or received a message."""
         self.held = 0
-        """The datagrams that were waiting for their delay at the end of the latest skip."""
+        """The number of datagrams that were still in flight at the end of the latest skip."""
         self.failure: VoidReason | None = None
-        """The error that stopped the clock, or "". The caller clears it."""
+        """The error that stopped the clock, or None. The caller clears it."""
 
     def compute_start_lead_s(self, nodes: int, runs: int) -> float:
         """Agents need no advance notice of a start, because the clock stops while they prepare."""
@@ -41,7 +45,7 @@ class SkippingFleet(SharedProcesses):
     def reports(self) -> Iterator[dict[str, Any]]:
         for report in super().reports():
             kind = report["is"]
-            if kind == "overtaken":
+            if kind == "overtaken":  # a datagram arrived after it had been counted as lost
                 self.failure = DELIVERED_TOO_LATE
             elif kind == "standstill":
                 self.failure = self.failure or _describe_standstill(report["events"])

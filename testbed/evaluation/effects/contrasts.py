@@ -1,8 +1,7 @@
 """Tests how each measure changes along a series of cells, or between two protocols.
 
-Nothing is ranked. A ratio, a growth rate or a peak is stated only if a test has shown the
-difference. The comparisons along one setting share the significance level of each measure by Holm's
-procedure.
+A ratio, a growth rate or a peak is stated only if it is statistically significant. For each
+measure, Holm's procedure corrects for the multiple comparisons along one setting.
 
 A *measure* is a metric that has a column in the results table. An `axis` is a varied setting, and a
 `line` is the series of cells along it, or the comparison of those cells. Its *ends* are its first
@@ -76,8 +75,8 @@ class MeasureEffect:
 
     @property
     def verdict(self) -> str:
-        """The result in a word: `higher`, `lower`, `alike`, `open`, `peak`, `dip`, or `none`
-        without a test."""
+        """The result in a word: `higher`, `lower`, `peak`, `dip`, `alike` (equivalent), `open`
+        (not significant), or `none` without a test."""
         if self.result != SIGNIFICANT:
             return {SAME: "alike", NOT_SIGNIFICANT: "open", UNTESTED: "none"}[self.result]
         rises = self.values[1] > self.values[0]
@@ -85,9 +84,9 @@ class MeasureEffect:
 
     @property
     def interval(self) -> tuple[float, float]:
-        """Fieller's interval of the `ratio`, at the level of the test; NaN without a test or a
-        ratio, for the coverage (such as the fraction of hosts reached), and if a mean has no
-        interval."""
+        """Fieller's confidence interval for `ratio`, at the level of the test. It is NaN if there
+        is no test or ratio, if a mean has no interval, or if the measure is a coverage (such as the
+        fraction of hosts reached)."""
         if self.result == UNTESTED or math.isnan(self.ratio) or self.measure.kind == COVERAGE:
             return math.nan, math.nan
         ends = [self.measure.figure.mean(self.cells[at].row).estimate for at in (0, -1)]
@@ -179,9 +178,8 @@ def find_effects(
 ) -> list[MeasureEffect]:
     """Tests one measure in each list of cells, with Holm's correction."""
     tests, previous_tests = len(compared), -1
-    while (
-        tests != previous_tests
-    ):  # a test that has found a difference passes its part of the error rate on
+    # After each significant result, the remaining tests divide the error rate among themselves.
+    while tests != previous_tests:
         effects = [_find_effect(measure, axis, cells, tests) for cells in compared]
         undecided = sum(effect.result in (NOT_SIGNIFICANT, SAME) for effect in effects)
         tests, previous_tests = min(tests, max(1, undecided)), tests
@@ -189,9 +187,9 @@ def find_effects(
 
 
 def _drop_implied_comparisons(lines: Sequence[CellComparison]) -> list[CellComparison]:
-    """Drops a comparison between two values of a non-numeric setting if both are also compared with
-    its first value. It keeps one that shows a significant difference which those two do not
-    show."""
+    """Drops redundant comparisons along a non-numeric setting. If its values are A, B and C, then
+    B against C is dropped, unless it differs significantly in a measure in which neither A against
+    B nor A against C does."""
     ends = {line.cells[-1] for line in lines}
     from_first = {line.cells[-1]: line for line in lines if line.cells[0] not in ends}
 
@@ -314,10 +312,8 @@ def _find_partial_change(
 ) -> MeasureEffect | None:
     """Returns a significant change between an end and a middle cell, if the two ends show none."""
     first, *middle, last = cells
-    if ends.result in (
-        NOT_SIGNIFICANT,
-        SAME,
-    ):  # the runs of one end may vary too much to show a change
+    # The variance at one end may hide a change that a middle cell reveals.
+    if ends.result in (NOT_SIGNIFICANT, SAME):
         parts = [*([first, cell] for cell in middle[::-1]), *([cell, last] for cell in middle)]
         for one, other in parts:
             if _compare_if_large(ends.measure, one, other, tests) == SIGNIFICANT:
@@ -333,8 +329,8 @@ def _find_growth_rate(
     # The field "laws" holds the growth rates that the user claims.
     claims = [each for cell in cells for each in cell.row.get("laws", ())]
     claims = [each for each in claims if each["metric"] == measure.figure.metric]
-    # "blocks" rule out any verdict, "doubts" rule out support, and "unfired_timer" names a timer of
-    # the protocol that was not due during the runs.
+    # "blocks" says why a claim can get no verdict, and "doubts" why it cannot be confirmed.
+    # "unfired_timer" names a timer of the protocol that was not due during the runs.
     is_unreliable = any(
         each["blocks"] or each["doubts"] or each["unfired_timer"] for each in claims
     )

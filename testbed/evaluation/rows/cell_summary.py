@@ -81,40 +81,55 @@ def _compute_rows(tables: RunTables) -> list[Row]:
 
 
 def _add_first_runs(rows: Sequence[Row], tables: RunTables) -> None:
-    """Adds `looks` and `first_runs` to the rows whose means are tested on a fixed sample."""
+    """Adds the fields for claims that are tested on only the first runs of a cell.
+
+    Some tests are valid only at sample sizes that were fixed in advance. The field `looks` lists
+    these interim analyses. For each such size, `first_runs` stores how the summary of that many
+    runs differs from the summary of all runs.
+    """
     by_cell = {row["cell"]: row for row in rows}
-    remaining = {row["cell"]: _list_tested_counts(row, tables) for row in rows}
+    remaining_sizes = {row["cell"]: _list_tested_counts(row, tables) for row in rows}
     first_runs: dict[int, dict[str, dict[str, Any]]] = {}
-    while counts := {cell: own.pop() for cell, own in remaining.items() if own}:
-        for own in _summarize_runs(looks.select_first_runs(tables, counts)):
-            row = by_cell[own["cell"]]
-            changed = {name: x for name, x in own.items() if name not in row or x != row.get(name)}
-            difference = {"changed": changed, "missing": [name for name in row if name not in own]}
-            first_runs.setdefault(own["cell"], {})[str(own["runs"])] = difference
+    while counts := {cell: sizes.pop() for cell, sizes in remaining_sizes.items() if sizes}:
+        for partial_row in _summarize_runs(looks.select_first_runs(tables, counts)):
+            row = by_cell[partial_row["cell"]]
+            changed = {
+                name: x for name, x in partial_row.items() if name not in row or x != row.get(name)
+            }
+            difference = {
+                "changed": changed,
+                "missing": [name for name in row if name not in partial_row],
+            }
+            first_runs.setdefault(partial_row["cell"], {})[str(partial_row["runs"])] = difference
     for cell, row in by_cell.items():
         if cell in first_runs:
             row["first_runs"] = first_runs[cell]
-        by_name = _list_comparison_looks(row, tables)
-        if any(look.omitted_runs or not look.is_only for own in by_name.values() for look in own):
-            row["looks"] = {name: [*map(list, own)] for name, own in by_name.items()}
+        looks_by_claim = _list_comparison_looks(row, tables)
+        all_looks = [look for each in looks_by_claim.values() for look in each]
+        if any(look.omitted_runs or not look.is_only for look in all_looks):
+            row["looks"] = {name: [*map(list, each)] for name, each in looks_by_claim.items()}
 
 
 def _list_comparison_looks(row: Row, tables: RunTables) -> dict[str, list[looks.Look]]:
-    """Returns the looks at each comparison of a cell, and under "" the one at its planned runs."""
-    by_name = {}
+    """Returns the interim analyses (looks) of each claim that compares this cell with another, by
+    the claim's text. The key "" has a single analysis, of the number of runs first planned."""
+    looks_by_claim = {}
     for entry in row.get("comparisons", ()):
-        by_name[""] = looks.list_looks(tables, row["cell"], None)
-        by_name[entry["bound"]] = looks.list_looks(tables, row["cell"], Bound(**entry["claim"]))
-    return by_name
+        looks_by_claim[""] = looks.list_looks(tables, row["cell"], None)
+        looks_by_claim[entry["bound"]] = looks.list_looks(
+            tables, row["cell"], Bound(**entry["claim"])
+        )
+    return looks_by_claim
 
 
 def _list_tested_counts(row: Row, tables: RunTables) -> list[int]:
-    """Returns the numbers of runs, below that of all runs, at which claims need a cell's row."""
+    """Returns each sample size at which a claim tests a mean of this cell, if that sample omits
+    some of the cell's runs."""
     conditions = cell_conditions.read_conditions(tables)[row["cell"]]
-    tested = [look for own in _list_comparison_looks(row, tables).values() for look in own]
+    tested = [look for each in _list_comparison_looks(row, tables).values() for look in each]
     for bound in read_bounds(tables.manifest):
-        is_on_load = bound.mean and means.needs_fixed_sample(bound, conditions)
-        if is_on_load and cell_choice.is_about(bound, conditions, ""):
+        is_about_mean_load = bound.mean and means.needs_fixed_sample(bound, conditions)
+        if is_about_mean_load and cell_choice.is_about(bound, conditions, ""):
             tested += looks.list_looks(tables, row["cell"], bound)
     return sorted({look.runs for look in tested if look.omitted_runs})
 
@@ -150,12 +165,14 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
         row |= percentiles.get(row["cell"], {})
         _add_load_fields(row, tables, batches, conditions)
         _add_polling_delays(row, tables, waits.loc[valid_runs["run"]])
+        # `about_load` says that the experiment measures an external program's load, not its times.
         row["about_load"] = added_load.is_load_experiment(tables)
         row["load_not_measurable"] = added_load.get_unmeasurable_reason(tables, row["cell"])
         row["only_detects"] = bool(streams.is_detection_only(tables)[runs["run"]].any())
         _collapse_false_conviction_interval(row)
         row["live"] = "script" in tables.manifest
         row |= row_settings.describe_script(conditions)
+        # The loss ratio is only the initial one if a fault replaces it during the run.
         row["loss_is_initial"] = conditions.replaces_loss(is_live=row["live"])
         row["duration_s"] = conditions.run.duration_s
         row |= _summarize_endings(tables, valid_runs, conditions)
@@ -186,8 +203,8 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
 
 
 def fit_metrics(names: Iterable[str], rows: Sequence[Row]) -> list[str]:
-    """Returns the metrics that a user named. One that no row has is replaced by its equivalent for
-    the rows' kind of run."""
+    """Returns the metrics that a user named. A metric that appears in no row is replaced by its
+    equivalent for the rows' kind of run."""
     kinds = {row.get("settings", {}).get("kind", "") for row in rows}
     fitted = (
         name if any(name in row for row in rows) else fit_metric(name, kinds) for name in names
@@ -227,7 +244,7 @@ def _add_conditions(row: dict[str, Any], conditions: Conditions) -> None:
     row["fault_kinds"] = [*dict.fromkeys(fault.kind for fault in conditions.faults)]
     row["fault_settings"] = conditions.fault_settings
     row["other_losses"] = list_other_losses([conditions])
-    if not conditions.loses_only_at_receivers:
+    if not conditions.loses_only_at_receivers:  # packets are also lost before their last link
         row["has_shared_loss"] = True
 
 
@@ -264,8 +281,8 @@ def _add_load_fields(
     conditions: Conditions,
 ) -> None:
     """Adds the fields that say how the load was measured, and what the intervals leave out."""
-    healthy = tables.valid_runs()
-    valid_runs = healthy[healthy["cell"] == row["cell"]]
+    all_valid_runs = tables.valid_runs()
+    valid_runs = all_valid_runs[all_valid_runs["cell"] == row["cell"]]
     if "core_crossings_per_round" in row and core_counts.confirms_inter_subnet_sends(
         tables, valid_runs, batches
     ):
@@ -281,7 +298,8 @@ def _add_load_fields(
 
 
 def _add_polling_delays(row: dict[str, Any], tables: RunTables, waits: pd.DataFrame) -> None:
-    """Adds the mean `waits` of the metrics that polling has made late, and the polling period."""
+    """Adds by how much each time may be too long, and the polling period (`ask_s`), if an external
+    program was polled for its deliveries. `waits` has the largest such error of each run."""
     mean_waits = waits.mean()
     if late := {name: float(x) for name, x in mean_waits.items() if x > 0 and name in row}:
         row["late_by_polling"] = late
@@ -383,7 +401,7 @@ def _summarize_endings(
     planned_multicasts = (
         streams.count_planned_multicasts(valid_runs).max() if conditions.run.kind == "stream" else 1
     )
-    # A fault that "lifts" ends other faults, as `heal` does.
+    # Leave out the entries that only end other faults, such as `heal`.
     harmful_faults = [fault for fault in conditions.faults if not fault.record.ends_other_faults]
     are_faults_temporary = harmful_faults and all(
         fault.for_s or fault.for_rounds for fault in harmful_faults
@@ -397,6 +415,7 @@ def _summarize_endings(
         "stopped_after_rounds": min(horizons, default=None),
         "last_stopped_after_rounds": max(horizons, default=None),
         "stalled_rounds": math.floor(stalled_rounds + 1e-6) if stalled_rounds > 0 else None,
+        # Until when the runs' messages and bytes were counted; "" if the counts are totals.
         "cost_until": cost_period.find_count_end(tables, valid_runs, conditions),
         "ends_at_last_delivery": cost_period.find_planned_end(tables, valid_runs, conditions)
         == cost_period.LAST_DELIVERY,
@@ -421,6 +440,7 @@ def _summarize_endings(
         "runs_with_restarted_receiver": int(
             run_outcomes.index.isin(_find_runs_with_restarted_receiver(tables)).sum()
         ),
+        # A host that restarts may forget the multicast, and may then receive it a second time.
         "runs_with_forgotten": int(spread.has_forgotten(tables)[run_outcomes.index].sum()),
         "runs_with_second_delivery": int(
             spread.ends_with_second_delivery(tables)[run_outcomes.index].sum()
@@ -550,8 +570,8 @@ def make_row_labels(rows: Sequence[Row]) -> list[str]:
 
 
 def label_sweep_rows(rows: Sequence[Row]) -> list[str]:
-    """Returns a label for each row of a sweep, as `names` does. Settings that change only from
-    trial to trial are also left out, because tables show them in columns of their own."""
+    """Returns a label for each row of a sweep, as `make_row_labels` does. It also omits the
+    settings that vary only between the sweep's trials, because these have their own columns."""
     settings = row_settings.find_varied(rows)
     trials = [(row.get("trial", index), row["protocol"]) for index, row in enumerate(rows)]
     swept_settings = [

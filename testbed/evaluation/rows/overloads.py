@@ -55,7 +55,7 @@ def _find_worst_link(
     ends = [*zip(load.names("source"), load.names("target"), strict=True)]
     impairments = [cell.graph.link(source, target).leaving(source) for source, target in ends]
     rate_mbit = np.array([each.rate_mbit or np.inf for each in impairments])
-    # `carried` scales the counts down to what fits through a link. Use the full counts instead.
+    # `carried` is the fraction of the offered traffic that fits through a link. Count all of it.
     offered = replace(load, carried=1.0)
     mbit = 8e-6 * (offered.values("bytes") + ETHERNET_BYTES * offered.values("packets"))
     mbit *= [1 - each.loss_ratio for each in impairments]  # a lost packet takes no time on the link

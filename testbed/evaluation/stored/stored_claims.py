@@ -1,5 +1,8 @@
-"""Leaves the user's claims open on an unfinished result, and notes claims that were stated after
-the runs."""
+"""Handles two cases in which a user's claims are tested on a stored result.
+
+If the result is unfinished, the claims stay open (inconclusive). If the claims were stated only
+after the runs, a note advises confirming them with new runs.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace

@@ -20,8 +20,9 @@ from testbed.verdicts.verdict import REFUTED, Verdict
 
 
 def reopen_unreliable(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
-    """Returns the `stored` verdicts of a run or a validation, with correct run counts. A verdict
-    that depends on an unreliable load measurement is replaced by a new verdict with a remedy."""
+    """Returns the `stored` verdicts of an experiment or of `testbed validate`, and corrects the run
+    counts of older versions. A verdict that depends on an unreliable load measurement is replaced
+    by a new one, which advises how to measure the load reliably."""
     if not (stored and run_directory.is_complete_run(run_dir)):
         return stored
     manifest = run_directory.read_manifest(run_dir)
@@ -29,7 +30,7 @@ def reopen_unreliable(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
         return stored
     stored = correct_run_counts(run_dir, manifest, stored)
     tables = [*_load_saturated_experiments(run_dir)]
-    # A "doubted" load is a measurement that may be biased or incomplete.
+    # A load measurement is unreliable if it may be biased or incomplete.
     if not any(map(load_samples.has_unreliable_load, tables)):
         return stored
     results = _evaluate_again({row.claim for row in stored}, tables, manifest)
@@ -74,6 +75,6 @@ def _has_same_runs(new: Verdict, old: Verdict) -> bool:
     # `evidence` says whether the runs were emulated or simulated.
     if (new.claim, new.part, new.evidence) != (old.claim, old.part, old.evidence):
         return False
-    ours, theirs = new.row()["conditions"], old.row()["conditions"]
-    shared = (ours.keys() & theirs.keys()) - {"sizes"}
-    return all(ours[name] == theirs[name] for name in shared)
+    new_conditions, old_conditions = new.row()["conditions"], old.row()["conditions"]
+    shared = (new_conditions.keys() & old_conditions.keys()) - {"sizes"}
+    return all(new_conditions[name] == old_conditions[name] for name in shared)

@@ -37,7 +37,8 @@ def correct_run_counts(
         claim_paths = [
             path for path in paths if path == run_dir or path.parent.name in claim.experiments
         ]
-        # Claims with a baseline count the runs of several cells, and always did so correctly.
+        # A claim with a `baseline` also uses the runs of another experiment. Its counts were always
+        # correct.
         if claim.id not in tested or claim.baseline or not claim_paths:
             continue
         with suppress(RunError):
@@ -71,9 +72,9 @@ def _count_matching(row: Verdict, runs: pd.DataFrame) -> int:
 def _evaluate_each_stage(
     name: str, tables: Sequence[RunTables], manifest: Mapping[str, Any]
 ) -> Iterator[Finding]:
-    """Yields a claim's measurements at each stage (interim analysis) of a validation, which is a
-    run of `testbed validate`. A validation may have decided the claim before it repeated an
-    experiment for other claims."""
+    """Yields a claim's findings (its measurements) at each interim analysis of `testbed validate`.
+    That command repeats experiments for undecided claims, so a stored verdict may be based on only
+    the earlier repetitions."""
     if "experiment" in manifest:
         yield from claims.on_experiment(name, tables[0])
         return
@@ -97,6 +98,7 @@ def _copy_counts(row: Verdict, findings: Sequence[Finding]) -> Verdict:
             and (math.isclose(value, row.measured) or math.isnan(row.measured))
             and 0 < each.runs <= row.runs
         ):
+            # `more_runs` estimates the further runs that a verdict needs, so it is scaled too.
             more_runs = math.ceil(row.more_runs * each.runs / row.runs)
             return replace(row, runs=each.runs, voided=each.voided, more_runs=more_runs)
     return row

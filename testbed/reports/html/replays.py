@@ -58,9 +58,9 @@ def limit_replays(replays: Sequence[Replay]) -> list[Replay]:
 
 
 def list_replays(tables: RunTables, rows: Sequence[Row], experiment: str) -> list[Replay]:
-    """Returns the replays of a run directory, named after their cells. The cells that the result's
-    summary sentence describes come first, and among those the protocols with the best delivery,
-    time and cost."""
+    """Returns the replays of a run directory, named after their cells. One run that missed
+    hosts comes first. Typical runs follow, starting with the loss ratios of the main cells (those
+    that the result's summary sentence describes), and with the best protocols among these cells."""
     names = cell_summary.make_row_labels(rows)
     cells = {row["cell"]: (name, row) for name, row in zip(names, rows, strict=True)}
     main_cells = varied.find_main_cells(rows)

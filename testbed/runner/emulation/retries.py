@@ -6,8 +6,8 @@ then is such a cell repeated, with the same seeds.
 
 In real time, the retry depends on the cell:
 
-- If most runs of a protocol were late, it uses fewer datagrams per second, longer rounds or two
-  drivers per core. If the machine paused only once, the next cell returns to the earlier rate.
+- If most runs of a protocol were late, the retry uses fewer datagrams per second, longer rounds or
+  two drivers per core. If the machine paused only once, the next cell returns to the earlier rate.
 - External programs set their own sending rate, so they are retried with fewer concurrent runs.
 - For streams with a fixed round length, only the late batches are repeated.
 
@@ -15,6 +15,7 @@ A run is *late* if its agents fell behind their schedule. A `Replicate` is the r
 Its `order` is the start command for the agents, and its `reasons` say why it is void. A *stream* is
 a run with a series of multicasts, and a *batch* is a group of runs that start together.
 `progress.judged` reports how many runs have finished, and how many of them are void.
+`progress.expect` adds seconds to the progress bar's total.
 """
 
 from collections.abc import Iterator, Sequence
@@ -93,11 +94,11 @@ class Retries:
 
     def _run_in_virtual_time(self, cell: Cell) -> None:
         """Runs a cell with `clock = "skip"`. Repeats it, a limited number of times, if a datagram
-        arrived after it had been counted as lost. The checkpoint of the previous cell has already
-        started a new count of losses."""
+        arrived after it had been counted as lost. The count of unexplained packet losses is not
+        reset here, because saving the previous cell has already reset it."""
         session = self._session
-        # The fleet's failure is `DELIVERED_TOO_LATE` if the clock advanced past
-        # the arrival time of a datagram that the kernel had not delivered yet.
+        # `virtual_time_fleet` runs the agents. Its `failure`, which the session exposes
+        # as `skip_failure`, is `DELIVERED_TOO_LATE` after such a datagram.
         assert session.virtual_time_fleet is not None
         for attempt in range(ATTEMPTS):
             first_index = len(self._tables.replicates)
@@ -116,6 +117,7 @@ class Retries:
             self._discard_for_repeat(cell, runs, len(runs))
             session.discard_losses()
         events = events[events["run"].isin(runs)]
+        # Virtual time ignores the links' limits, so void the runs that came close to them.
         self._tables.pending.ignored_limits += ignored_limits.check_spare_capacity(
             cell, replicates, events
         )

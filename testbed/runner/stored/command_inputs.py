@@ -34,7 +34,7 @@ class Inputs(NamedTuple):
     repeated: StoredResult | None
     """The result that the command repeats, if it is a repeat."""
     uses_only_copies: bool
-    """Whether the arguments name no other file, so that the working directory may change."""
+    """Whether all files in the arguments are stored copies, so the working directory may change."""
 
 
 def choose_inputs(
@@ -133,6 +133,7 @@ def list_path_arguments(arguments: Arguments) -> list[str]:
 
 
 def _insert_placeholder(word: str, run_dir: str) -> str:
-    # A path begins after "protocol." or "topology." in a key, or where no other path continues.
+    # Match only at the start of a path: after a leading "protocol." or "topology.", or where the
+    # previous character cannot belong to a path.
     start = r"(?:(?<=^protocol\.)|(?<=^topology\.)|(?<![\w./]))"
     return re.sub(f"{start}{re.escape(run_dir)}/{FOLDER}/", f"{PLACEHOLDER}/", word)

@@ -100,8 +100,8 @@ def describe_run_networks(tables: Sequence[RunTables]) -> list[Note]:
     saves = [Note(line) for each in tables for line in save_lines.describe_saves(each)]
     manifests = [each.manifest for each in tables]
     cells = (
-        # `counting_returns` are the routers that count the packets which they send back into the
-        # core. `is_live` says that the runs come from a script or the prompt.
+        # A packet that re-enters the core is counted twice, unless its router is one of the
+        # `counting_returns`. `is_live` says that the runs come from a script or the prompt.
         {**cell, "counting_returns": conditions.counting_returns, "is_live": conditions.is_live}
         for each in tables
         for cell in each.manifest["experiment"]["cells"]
@@ -210,8 +210,8 @@ def _load_graph(cell: Mapping[str, Any]) -> Graph:
 
 
 def _describe_network(name: str, graphs: Sequence[Graph]) -> Note:
-    """Returns the line on a topology's sizes and impairments. The short form has the core in place
-    of the counts of routers and links, and names only the impairments that the network has."""
+    """Returns the line on a topology's sizes and impairments. The note's `short` text names the
+    core instead of counting routers and links, and omits the values of absent impairments."""
     counts, path_ranges = defaultdict(list), defaultdict[Quantity, list[float]](list)
     corrupts = radio = False
     link_loss = 0.0
@@ -241,8 +241,7 @@ def _describe_network(name: str, graphs: Sequence[Graph]) -> Note:
     loss = _format_range([100 * each for each in losses])
     corruption = " and corruption" if corrupts else ""
     paths = f"delay {_format_range(delays)} ms, loss {loss}%{corruption}, rate {rate}"
-    # The loss of a path may exceed that of every link, and then matches none of the user's
-    # settings.
+    # Loss accumulates along a path. The loss per link is then added, since that is what users set.
     loss_accumulates = max(losses) > link_loss + 1e-9
     per_link = (
         f" per path (up to {_format_number(100 * link_loss)}% per link)" if loss_accumulates else ""
@@ -257,11 +256,12 @@ def _describe_network(name: str, graphs: Sequence[Graph]) -> Note:
     present = [text for text, is_present in impairments.items() if is_present]
     if places := describe_loss_places(graphs):
         paths += f"; {places}"
-    no = "no configured" if min(rates) < math.inf else "no"  # a queue adds delay, and may overflow
+    # The queue of a rate limit adds delay and may drop packets, even if neither is configured.
+    negation = "no configured" if min(rates) < math.inf else "no"
     short = [
         f"{name}, {parts[0]} in {'a radio field' if radio else parts[1]}",
         name_cores(graphs),
-        ", ".join([*present, f"{no} {' or '.join(absent)}"] if absent else present),
+        ", ".join([*present, f"{negation} {' or '.join(absent)}"] if absent else present),
         places,
     ]
     return Note(

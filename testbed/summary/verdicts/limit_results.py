@@ -1,4 +1,4 @@
-"""Turns the verdicts of the claim `limits` into one row for each limit.
+"""Turns the verdicts of `testbed validate limits` into one row for each limit.
 
 The terminal, the HTML report and the published pages all show these rows. They say "reproduced"
 instead of "holds", which would read like a verdict on the lecture's claim.
@@ -39,7 +39,7 @@ class RemedyResult:
     """One row for the remedy's effect, and one for its cost. Each has a label, the mean without the
     remedy, and the mean with it."""
     reason: str
-    """Why there are no rows."""
+    """Why the remedy could not be measured; "" if there are rows."""
     headings = ("Without (95% CI)", "With (95% CI)")
 
 
@@ -77,14 +77,16 @@ def summarize_limits(
 ) -> LimitResults | None:
     """Returns None if there are no verdicts on the limits. The remedies come from the validation's
     manifest."""
-    measured = (manifest or {}).get(remedies.KEY, {})
+    remedy_measurements = (manifest or {}).get(remedies.KEY, {})
     by_part = {row.part: row for row in verdicts if row.claim == ID}
     rows = []
     for limit in LIMITS:
         parts = {test: limit.name_part(test) for test in (FAILS, PREDICTION, CONTROL)}
         if by_part.keys() >= {*parts.values()}:
             tests = {test: by_part[name] for test, name in parts.items()}
-            rows.append(_make_result(limit, tests, make_remedy(limit, measured.get(limit.name))))
+            rows.append(
+                _make_result(limit, tests, make_remedy(limit, remedy_measurements.get(limit.name)))
+            )
     if not rows:
         return None
     is_simulated = any(row.evidence == "simulated" for row in by_part.values())
@@ -125,6 +127,7 @@ def _make_result(
         if row.verdict == REFUTED:
             refuted.append(_IF_REFUTED[test])
         elif row.verdict not in (SUPPORTED, VERIFIED):
+            # A verdict is `blocked` if its runs can neither support nor refute the claim.
             is_untestable = row.blocked or not row.runs
             undecided.append(row.reasons[0] if is_untestable else _IF_OPEN[test])
     status = REPRODUCED
@@ -133,9 +136,9 @@ def _make_result(
     elif undecided:
         status = OPEN
     measured = expected = "-"
-    # If only one of these parts needed further runs, that part has the better estimate.
-    latest = max(tests[FAILS], tests[PREDICTION], key=lambda row: row.runs)
-    for figures in latest.details:
+    # Both tests measure the same quantity. The one with more runs has the better estimate.
+    most_precise = max(tests[FAILS], tests[PREDICTION], key=lambda row: row.runs)
+    for figures in most_precise.details:
         measured = _format_mean(figures["measured"], figures["low"], figures["high"])
         expected = f"{figures['expected']:.{_choose_digits(figures['measured'])}f}"
     control = tests[CONTROL].measured

@@ -44,6 +44,7 @@ def find_busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_
     # A transit ring is a cycle of routers of which two or more link to routers outside the ring.
     rings = _join_rings_at_core(graph, find_transit_rings(used_network, routers_with_hosts))
     if not _has_equal_branches(graph, used_network):
+        # Also try all other rings, and meshes in which every router links to the outside.
         rings = find_possible_backbones(used_network, routers_with_hosts) + rings
     elif core_packets and not spares_core:
         candidates = []
@@ -104,9 +105,9 @@ def _count_router_packets(
 def _count_ring_packets(
     graph: Graph, ring: Set[str], routers: pd.DataFrame, links: pd.DataFrame, core_packets: float
 ) -> float:
-    """Returns the packets that left a ring of routers. Packets within a subnet, or a route that
-    re-enters the core, may inflate that count. It is then capped at `core_packets`, scaled by the
-    number of routes through the ring over the number of routes through the core."""
+    """Returns the number of packets that left a ring of routers. Packets within a subnet, or a
+    route that re-enters the core, may inflate that count. It is then capped at
+    `core_packets * (routes through the ring) / (routes through the core)`."""
     inner = links["packets"][links["source"].isin(ring) & links["target"].isin(ring)]
     packets = float(routers["packets"][routers["router"].isin(ring)].sum() - inner.sum())
     has_routed_lans = graph.lan == "routed" and any(map(graph.subnets_of, ring))

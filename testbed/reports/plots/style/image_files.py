@@ -26,6 +26,7 @@ TaskStarter = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[]
 waits for its result. An example is `testbed.runner.workers.background.in_background`."""
 DPI = 160
 PRINT_DPI = 400
+"""The resolution of a plot that is sized for a printed paper."""
 COMPRESSION = 3
 """zlib's level for PNG. The default level of 6 takes twice as long, and makes the files only
 slightly smaller."""
@@ -100,8 +101,8 @@ def _replace_power_formatters(axis: Axis) -> None:
 
 
 def _render_figure(figure: Figure, file_format: str) -> bytes:
-    """Returns a figure as the bytes of a file. They have no date, so that the same data gives the
-    same file."""
+    """Returns a figure as the bytes of a file. The timestamp is omitted, so that the same data
+    gives the same file."""
     options: dict[str, Any] = {
         "png": {
             "dpi": PRINT_DPI if paper_size() else DPI,
