@@ -1,12 +1,13 @@
 """Splits large messages into datagrams (*pieces*, or fragments), sends them, and reassembles them.
 
 `agents.large_messages` gives the size of a message. Its body is padded with zeros to that size.
-Each piece begins with the message's header (`agents.wire`), in which `PIECE` replaces the version:
+Each piece begins with the message's header (`agents.wire`), in which `PIECE` replaces the version.
+These fields follow, each shown with its byte offset:
 
     40  number of the message u16     44  number of pieces u16      48  crc32 of all other bytes u32
     42  index of the piece u16        46  queueing time in ms u16   52  part of the body
 
-A padded body that still fits into one datagram has only the header, with the version `PADDED`.
+A padded message that fits into one datagram omits these fields, and has the version `PADDED`.
 """
 
 from __future__ import annotations
@@ -80,8 +81,8 @@ class OutgoingMessage:
 class SendQueue:
     """The messages of one node that have not left it yet, in the order in which they were sent.
 
-    The time that a message waits for the CPU is an error of the emulation (lateness), so each piece
-    reports it to the receiver. Time that it waits for space in the socket does not, because the
+    The time that a message waits for the CPU is an artifact of the emulation, so each piece reports
+    it to the receiver. Time spent waiting for space in the socket is not reported, because the
     link's rate causes it.
     """
 

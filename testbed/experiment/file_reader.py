@@ -45,9 +45,12 @@ EXPERIMENT_KEYS = {
 def read(
     name: str, variant: str, protocols: Sequence[str] = (), settings: Sequence[str] = ()
 ) -> Document:
-    """Reads an experiment by its name or path, and applies the changes of a variant. The file may
-    also have a table of options for each of `protocols`, and for a protocol or topology that
-    `settings` choose. The caller will put these into the grid."""
+    """Reads an experiment by its name or path, and applies the changes of a variant.
+
+    `protocols` and `settings` are the values of `--protocol` and `--set`, which the caller applies
+    later. The file may have option tables for the protocols and topologies that they name, as well
+    as for those in [grid], the table whose combinations of values become the cells.
+    """
     path = _find_experiment_file(name)
     source = str(name)
     tables = _read_toml(source, path)
@@ -71,6 +74,7 @@ def read(
     _check_option_tables(document, protocols, settings)
     for values in (document.grid, *document.faults):
         values.update({key: read_percentages(key, value) for key, value in values.items()})
+    # A list in [run] has one value per network size. Pair them before a variant changes the sizes.
     document.map_lists_to_sizes()
     for kind in VARIANTS:
         applies = kind == variant or (kind, variant) == ("default", "full")
@@ -188,7 +192,7 @@ def _flatten_impairments(document: Document, settings: Sequence[str]) -> None:
     def has_fields(name: str, content: Any) -> bool:
         if not isinstance(content, dict):
             return False
-        # If the topology accepts any one impairment field under this name, it accepts all.
+        # A topology accepts all impairment fields under this name or none, so test only one.
         key = f"{name}.{min(FIELDS)}"
         infos = (info for each in used for info in describe_options("topology", each, [key]))
         return any(info.name == key for info in infos)
@@ -209,10 +213,10 @@ def _check_option_tables(
 ) -> None:
     """Checks the tables [protocol.NAME] and [topology.NAME], and keys each by the name or path that
     the grid uses."""
-    for kind, typed in (("protocol", protocols), ("topology", ())):
+    for kind, command_line_names in (("protocol", protocols), ("topology", ())):
         tables: dict[str, dict[str, Any]] = getattr(document, kind)
         for name, content in [*tables.items()]:
-            used = [*typed, *document.names(kind)]
+            used = [*command_line_names, *document.names(kind)]
             if find_source_by_name(kind, name, used) not in (DEFAULT, *used):
                 used += parse_chosen_names(settings, kind)
             if (owner := find_source_by_name(kind, name, used)) not in (DEFAULT, *used):

@@ -1,8 +1,8 @@
 """Compares the queues and routes of a running network with the graph from which it was built.
 
-The module `changes` detects a user's commands only while agents run. This module finds the effects
-of commands from before that.
-Firewall rules need no comparison, because `packet_balance` finds the datagrams that they drop.
+The module `changes` detects a user's `tc` and `ip` commands only while agents run. This module
+finds the effects of earlier commands. It ignores firewall rules, because the module
+`packet_balance` reports the datagrams that they drop as unexpected loss.
 """
 
 import math

@@ -1,4 +1,6 @@
-"""Defines the interface to a *fleet*: the processes that run the agents of one session.
+"""Defines the interface to a *fleet*: the processes that run the agents of one emulated network.
+
+A `Session` owns the network and its fleet. It sends commands to the agents and reads their reports.
 
 There are four kinds, each in a module of this package. `shared_processes` runs the agents of many
 hosts in each process. `process_per_host` gives each host a process of its own. `skipping_fleet`

@@ -55,7 +55,7 @@ def bridge_counters() -> None:
 
 
 def faults() -> None:
-    """Tries to install the rules for a partition and a loss fault, and to switch a rule."""
+    """Tries to install the rules for a partition and a loss fault, and to turn one on and off."""
     sample_faults = [
         Fault("partition", at_s=0.0, sets=((0,),)),
         Fault("loss", at_s=0.0, nodes="all", loss_ratio=0.5),
@@ -77,14 +77,13 @@ def multicast() -> None:
 def run() -> None:
     """Sends a multicast from one host to another, and accounts for all datagrams."""
     options = {"fan_out": 1, "retention": "forever"}
-    # This is run 1 with seed 1, in which node 0
-    # multicasts and each node has its own round timer of 0.1 s.
-    order = StartCommand(1, 1, "push", options, "free", 0.1, [0], payload_bytes=64)
+    # In run 1 with seed 1, node 0 multicasts, and each node has its own round timer of 0.1 s.
+    start_command = StartCommand(1, 1, "push", options, "free", 0.1, [0], payload_bytes=64)
     with (
         tempfile.TemporaryDirectory(prefix="trace-", dir="/run") as trace,
         Session(GRAPH, ["push"], Path(trace)) as session,
     ):
-        session.start([order])
+        session.start([start_command])
         reached: set[int] = set()
         deadline = time.monotonic() + TIMEOUT_S
         while len(reached) < GRAPH.nodes and time.monotonic() < deadline:

@@ -28,7 +28,7 @@ class Switch(scripts.Switch):
     would block are not attached."""
 
     controllers: Collection[Any] = ()
-    """A script may give a switch controllers that are not part of the network."""
+    """The controllers passed to `start`. A script may not have added them to the network."""
 
     def start(self, controllers: Any = None) -> None:
         self.stp, self.controllers = False, controllers or ()
@@ -47,7 +47,7 @@ class Switch(scripts.Switch):
 
 
 class CustomController(scripts.NoController):
-    """Replaces a controller that may do more than a learning switch."""
+    """A placeholder for a controller that may do more than make switches learn MAC addresses."""
 
 
 def is_learning_controller(controller: Any) -> bool:
@@ -134,7 +134,7 @@ class Mininet(scripts.Mininet):
 
 def _simplify_interfaces() -> None:
     """Patches TCLink's interfaces to skip the options that experiments do not support, such as RED
-    and offloading. This machine may lack them too."""
+    and offloading. Applying them could also fail, if this machine's kernel or tools lack them."""
     limit, has_tc = network.TCIntf._limit_bandwidth, shutil.which("tc")
 
     def limit_bandwidth(
@@ -148,7 +148,7 @@ def _simplify_interfaces() -> None:
         if has_tc:
             return limit(intf, bw, queue, {key: options[key] for key in kept if key in options})
         intf.unapplied = Impairment(rate_mbit=bw, queue_packets=queue)
-        return "root"
+        return "root"  # the tc parent for the next queue, since no rate limiter was added
 
     network.TCIntf._limit_bandwidth = limit_bandwidth  # type: ignore[method-assign, assignment]
     network.TCIntf._set_offloading = lambda *_, **__: None  # type: ignore[method-assign]

@@ -33,11 +33,12 @@ from testbed.experiment.expect.metric_traits import CORE_TOTALS
 TIME, LOAD, COST, MISTAKES, COVERAGE = "time", "load", "cost", "mistakes", "coverage"
 """The kinds of measure. `MISTAKES` are the false positives of a failure detector."""
 SIGNIFICANT, SAME, NOT_SIGNIFICANT, UNTESTED = "clear", "same", "chance", "untested"
-"""The results of a test. Single runs are `UNTESTED`, and so are a few runs without variance."""
+"""The results of a test. `SAME` means that the means are equivalent within 10%. The result is
+`UNTESTED` if a cell has a single run, or only a few runs that all have the same value."""
 
 FIRST_ALPHA, OTHER_ALPHA = 0.025, 0.02
-"""The significance levels of the first measure, and of all others together. The family-wise error
-rate is 5%, and `testbed compare` uses the rest of it for its additional metrics."""
+"""The significance levels of the first measure, and of all others together. They leave part of
+the 5% family-wise error rate unused, which `testbed compare` spends on its additional metrics."""
 _TIME_TO_HALF_ALPHA = 0.0025
 """The significance level for the time to reach half of the hosts. It is not taken from the other
 measures' levels, so that this column does not change the tests of the others."""
@@ -49,6 +50,7 @@ ALL_HOSTS = "hosts"
 """The noun for the hosts that a multicast must reach, if faults have removed none."""
 
 _PAUSE_NOTICE = "seconds_to_pause_notice"
+"""The time that a failure detector takes to declare a paused host failed."""
 _TIME_NOUNS = {
     "residue": "the time to reach all {hosts}",
     "delivery_ratio": "the time to the last receiver",
@@ -143,11 +145,13 @@ class Measure:
         ) or measurement_checks.omits_queued_bytes(metric, row)
 
     def is_biased(self, row: Row) -> bool:
+        """Returns whether a load or cost is biased, because the runs were short compared with the
+        period of one of the protocol's timers."""
         return is_biased(self.figure.metric, row)
 
     def applies(self, row: Row) -> bool:
         """Returns whether the figure of a row may be tested. A run that missed hosts has no time to
-        reach them all, and one that missed many would be cheap for that reason."""
+        reach them all, and one that missed many has a misleadingly low cost."""
         metric, topic = self.figure.metric, self.shown.topic
         if not math.isfinite(self.value(row)):
             return False
@@ -155,7 +159,7 @@ class Measure:
             return True
         if metric == _PAUSE_NOTICE:
             return figures.make_figure("pause_noticed").mean(row).value == 1
-        if metric.endswith("_to_half"):  # it is 0 if the source is half of the hosts that count
+        if metric.endswith("_to_half"):  # this time is 0 if the source alone is half of the hosts
             return self.value(row) > 0 or self.shown.is_complete_success(row)
         if self.kind == TIME:
             return self.shown.is_complete_success(row)
@@ -168,6 +172,7 @@ class Measure:
         return is_complete and not is_cut_short and (self.kind == LOAD or self.value(row) > 0)
 
     def find_mismatches(self, rows: Sequence[Row]) -> list[Mismatch]:
+        """Returns the reasons why the rows are not comparable in this measure."""
         return [*find_mismatches(self.figure.metric, rows, self.shown, self.alpha)]
 
     def is_comparable(self, rows: Sequence[Row]) -> bool:
@@ -315,23 +320,24 @@ def _choose_multicast_measures(rows: Sequence[Row], shown: SummaryFigures) -> li
     # `about_load` marks an experiment that measures a program's load instead of its latency.
     found = [*loads, *found] if all(row.get("about_load") for row in rows) else [*found, *loads]
     if cost and cost.metric in CORE_TOTALS.values():
-        # A count of core packets treats large payloads and short announcements alike, so similar
-        # counts may differ in bytes. Use another cost instead.
+        # A count of core packets treats large payloads and short control messages alike, so similar
+        # counts may hide a difference in bytes. Use another cost instead.
         cost = (
             figures.choose_bytes_figure(rows)
             if shown.topic is figures.STREAM
             else figures.make_figure("traffic")
         )
     if cost and cost.metric == "traffic_to_last" and not any(map(shown.is_complete_success, rows)):
-        cost = figures.make_figure("traffic")  # a multicast that stalls early would seem cheap
+        # Counting only until the last delivery would favor a multicast that stops spreading early.
+        cost = figures.make_figure("traffic")
     if cost and any(cost.metric in row for row in rows):
         found.append(Measure(COST, cost, "the cost", shown))
     return found
 
 
 def _choose_time_to_half(to_all: Measure, rows: Sequence[Row]) -> list[Measure]:
-    """Returns a measure of the time to reach half of the hosts, if a row has that but no time to
-    reach all."""
+    """Returns a measure of the time to reach half of the hosts, if some row reached half of them
+    but not all. Otherwise the list is empty."""
     metric = to_all.figure.metric.replace("_to_all", "_to_half")
     if to_all.shown.topic is not figures.SINGLE_MULTICAST or metric == to_all.figure.metric:
         return []

@@ -1,13 +1,14 @@
 """Tests the differences between two groups of runs, for `testbed compare`.
 
-Each metric of each pair of cells gets a ratio, a difference, intervals and a verdict. The test is
-Welch's on the means of runs, and the family-wise error rate is below 5%. The metrics that have a
-column in the results table keep that table's tests, and the other metrics share the rest of the 5%
-by Holm's procedure. Each interval has the level of its test, so it agrees with the verdict.
+Each metric of each pair of cells gets a ratio, a difference, confidence intervals and a verdict.
+The means are compared by Welch's t-test, with a family-wise error rate below 5%. A metric that has
+a column in the results table reuses that table's test, and the other metrics share the rest of the
+5% by Holm's procedure. Each interval has the level of its test, so it agrees with the verdict.
 
 In emulation, a router has one count for all concurrent runs. A difference of such single counts is
-shown, but not tested. Nor is a total cost compared with a partial one (of a protocol that was still
-sending when the run ended), or a time in seconds if the testbed has chosen different round lengths.
+shown, but not tested. Two other cases are not tested either: a total cost against a partial one (of
+a protocol that was still sending when the run ended), and times in seconds for which the testbed
+chose different round lengths.
 """
 
 import math
@@ -73,6 +74,7 @@ class Difference:
     """Further conditions that distinguish this pair of cells from others; "" if there are none."""
     first: float
     second: float
+    """The means of the first and the second group."""
     runs: tuple[int, int]
     difference: float
     low: float
@@ -137,7 +139,8 @@ class GroupDifferences:
     """The metrics that are infinite in some run, for example because it never reached a host. They
     are not compared in that run's cell."""
     thresholds: list[tuple[list[Row], list[Verdict]]]
-    """For each group, the rows of its paired cells, and the verdicts on their thresholds."""
+    """For each group, the summary rows of its paired cells, and the verdicts on the numeric limits
+    (thresholds) that the user claimed for them."""
     has_chosen_metrics: bool = False
     """Whether the user has named the metrics."""
     missing_metrics: tuple[str, ...] = ()
@@ -157,6 +160,7 @@ def compare_groups(one: Group, other: Group, metrics: Sequence[str] = ()) -> Gro
         for row in cell_summary.summarize_cells(group.tables)
         if group.has(row["cell"])
     ]
+    # `fit_metrics` replaces a metric that no row has with its equivalent for this kind of run.
     has_chosen_metrics, metrics = bool(metrics), cell_summary.fit_metrics(metrics, rows)
     chosen_metrics.check_same_quantity([one.tables, other.tables], metrics)
     if not metrics:
@@ -164,10 +168,11 @@ def compare_groups(one: Group, other: Group, metrics: Sequence[str] = ()) -> Gro
             [each.metric for each in choose_default_columns(rows)],
             choose_load_metrics(rows),
         )
-        # The core load from traces, which has an interval.
+        # Prefer the core load from the senders' traces, because it has a confidence interval.
         if load_metric.INTER_SUBNET_SEND_RATE in loads:
             shown = [name for name in shown if name != figures.CORE_LOAD_METRIC]
         metrics = [*dict.fromkeys([*chosen_metrics.list_available_metrics(rows), *shown, *loads])]
+        # Omit a time to reach a percentage of the hosts if the rows use different percentages.
         metrics = [
             name
             for name in metrics
@@ -248,13 +253,15 @@ def label_sides(groups: Sequence[Group]) -> list[str]:
 
 
 _TableTests = Mapping[tuple[Pair, str], tuple[float, bool]]
-"""For a pair and a metric that the table has tested: the error rate, and whether they differ."""
+"""Maps each pair of cells and metric that the results table has tested to the test's significance
+level, and whether the means differ."""
 
 
 def _make_pair_table(
     pairs: Sequence[Pair], labels: Sequence[str]
 ) -> tuple[Table | None, _TableTests]:
-    """Returns the table that a run with both groups would have, and the results of its tests."""
+    """Returns the results table as if one experiment had run both groups, and the outcomes of its
+    tests. Each of its `lines` is one pair of cells, with one test per column in `effects`."""
     firsts, seconds = ([pair.rows[side] for pair in pairs] for side in (0, 1))
     if not any(map(figures.has_result, (*firsts, *seconds))):
         return None, {}
@@ -305,8 +312,8 @@ def _test_pairs(
                 ),
             )
             for group, row in zip(groups, pair.rows, strict=True):
-                # An external program's load is net of its idle traffic, whose estimate has an error
-                # too.
+                # An external program's idle traffic was estimated and subtracted from its load, so
+                # include the standard error of that estimate.
                 differences[key] = between_groups.add_idle_error(
                     differences[key], name, group.tables, row["cell"]
                 )
@@ -434,7 +441,7 @@ def _estimate_difference(one: Estimate, other: Estimate, comparable: bool = True
     if math.isnan(one.se + other.se) or not comparable:
         return Estimate(other.value - one.value, math.nan)
     gap = estimates.combine([-1.0, 1.0], [one, other])
-    # Without variance, the test would take a rounding error for a difference.
+    # With zero variance, the test would report a mere rounding error as a significant difference.
     return replace(gap, value=0.0) if math.isclose(one.value, other.value) else gap
 
 

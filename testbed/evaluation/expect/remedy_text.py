@@ -2,7 +2,8 @@
 command.
 
 An open claim is an inconclusive one, and such advice is its *remedy*. A *bound* is a numeric limit
-that the user claims. A row is "live" if a script made its runs.
+that the user claims. A `Change` has the advice in words (`action`), and the settings, experiment or
+claim to use instead. A row summarizes one cell, and is "live" if a script made its runs.
 """
 
 import shlex
@@ -17,7 +18,7 @@ from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.verdict import INCONCLUSIVE, Verdict
 
 _METHODS = {"core_load": "measure_load", "latency": "measure_spread"}
-"""The method by which a script measures the same as each experiment."""
+"""For each built-in experiment, the method that a script calls to take the same measurement."""
 
 
 RemedyWriter = Callable[[Change, Sequence[Row]], str]
@@ -69,12 +70,14 @@ def merge_sizes(change: Change, rows: Sequence[Row], *, always: bool = False) ->
 def add_bound_remedies(
     verdicts: Sequence[Verdict], rows: Sequence[Row], advise: RemedyWriter
 ) -> list[Verdict]:
-    """Returns the verdicts on bounds. Each open one has the remedy for all cells of its bound."""
+    """Returns the verdicts with a remedy added to each open one. Verdicts on the same bound share
+    one remedy, which covers all their cells."""
+    # A verdict's `part` names its bound, and its `details` have one entry per cell.
     remedies = {
-        alike[0].part: describe_bound_remedy(
-            [each for row in alike for each in row.details], rows, advise
+        same_bound[0].part: describe_bound_remedy(
+            [cell for verdict in same_bound for cell in verdict.details], rows, advise
         )
-        for alike in group_by(verdicts, lambda verdict: verdict.part)
+        for same_bound in group_by(verdicts, lambda verdict: verdict.part)
     }
     return [
         replace(each, remedy=remedies[each.part]) if each.verdict == INCONCLUSIVE else each

@@ -1,11 +1,16 @@
 """Finds the side of a comparison whose mean is too low, and the change that corrects it.
 
-A protocol that never stops is counted only until the run ends, and one that stops early skips the
-slowest hosts. Such a side can be shown to be higher than the other, but not to be lower.
+The two *sides* are a cell and the baseline cell with which a user's claim (a `Bound`) compares it.
+Each is given as an `Evidence`, which has the cell's summary `row` and a phrase that identifies it
+(`where`). A `Change` suggests other settings or another claim.
 
-The two *sides* are a cell and its baseline, and a `Bound` is the parsed claim. An *endless*
-protocol never stops, so it has only *partial* costs. The option `retention` is a protocol's
-stopping rule.
+A mean can be too low for two reasons. An *endless* protocol never stops sending, so its cost is
+*partial*: it is counted only until the run ends. A protocol that stops early may miss the slowest
+hosts, which then add nothing to its time or cost. A test can show that such a side is higher than
+the other, but not that it is lower. The option `retention` is a protocol's stopping rule.
+
+The metric `traffic` counts the messages sent per host, and `traffic_to_last` only those until the
+last delivery. `SENDS_TO_ALL` counts the messages of all hosts until every host has been reached.
 """
 
 import math
@@ -35,23 +40,24 @@ def find_biased_side(cells: Sequence[Evidence], bound: Bound) -> tuple[Row, Flaw
     if measurement_checks.depends_on_stopping(metric) and len(endless) == 1:
         row, kind = endless[0].row, traits(metric).kind
         change = _suggest_equal_count(row, rows, bound)
-        is_variant = rows[0]["protocol"] == rows[1]["protocol"]
-        name = f"{row['protocol']} {endless[0].where}" if is_variant else row["protocol"]
-        # The baseline's real total is more useful than a lower limit, if one command gives it.
-        has_total = row is rows[1] and bool(_find_rule_for_pair(rows))
-        can_lose = kind == "peak" or (kind == "cost" and not has_total)
-        bias = Bias.TOO_LOW if can_lose else Bias.UNKNOWN
+        is_same_protocol = rows[0]["protocol"] == rows[1]["protocol"]
+        name = f"{row['protocol']} {endless[0].where}" if is_same_protocol else row["protocol"]
+        # A partial cost or peak is a lower bound on the true value. But if a stopping rule would
+        # give the baseline's total cost, allow no verdict, so that the user is advised to set it.
+        can_measure_total = row is rows[1] and bool(_find_rule_for_pair(rows))
+        use_as_lower_bound = kind == "peak" or (kind == "cost" and not can_measure_total)
+        bias = Bias.TOO_LOW if use_as_lower_bound else Bias.UNKNOWN
         return row, Flaw(_explain_endless(name, metric), bias, change)
-    if short := comparability.improves_by_missing_hosts(
+    if lower_coverage_row := comparability.improves_by_missing_hosts(
         metric
     ) and comparability.find_lower_coverage(rows):
         change = series_obstacles.suggest_fewer_hosts(cells, bound)
         if metric in ("traffic_to_last", SENDS_TO_ALL):
             change = change_metric("Test a different claim, on the totals", bound, "traffic")
             change = change._replace(settings=_find_rule_for_pair(rows))
-        side = "it" if short is rows[0] else "the baseline"
+        side = "it" if lower_coverage_row is rows[0] else "the baseline"
         reason = f"{side} reached fewer hosts, which lowers this metric"
-        return short, Flaw(reason, Bias.TOO_LOW, change)
+        return lower_coverage_row, Flaw(reason, Bias.TOO_LOW, change)
     return None
 
 
@@ -80,8 +86,9 @@ def _find_rule_for_pair(rows: Sequence[Row]) -> dict[str, str]:
 def complete_change(
     change: Change | None, cells: Sequence[Evidence], bound: Bound
 ) -> Change | None:
-    """Adds a stopping rule or a weaker claim to the change that removes another obstacle, if the
-    comparison would otherwise stay open and need a second command."""
+    """Returns `change`, which was suggested for another problem, extended with a stopping rule or a
+    weaker claim if the comparison would otherwise remain inconclusive. The user then needs to run
+    the experiment again only once."""
     rows = [cell.row for cell in cells]
     if (
         not change
@@ -101,6 +108,7 @@ def complete_change(
         for r in rows
         if not figures.count_stopped_runs(r)
     )
+    # An infinite mean shows that a run missed hosts, so suggest the time to reach most of them.
     weaker = math.inf in means and series_obstacles.suggest_fewer_hosts(cells, bound)
     if weaker and not change.claim:
         action = f"{change.action}, with a weaker claim"
@@ -118,7 +126,7 @@ def _suggest_equal_count(endless: Row, rows: Sequence[Row], bound: Bound) -> Cha
         return Change("Count both only until the last delivery", settings)
     if rule := _find_rule_for_pair(rows):
         return Change(f"Give {endless['protocol']} a stopping rule", rule)
-    # `INTER_SUBNET_SEND_RATE` is the core load from the senders' traces, which ends at the last
+    # `INTER_SUBNET_SEND_RATE` is the core load as counted in the senders' traces, up to the last
     # delivery.
     if metric == figures.CORE_LOAD_METRIC and load_metric.has_inter_subnet_send_rate(rows):
         return change_metric(_WEAKER_CLAIM, bound, load_metric.INTER_SUBNET_SEND_RATE)
@@ -128,6 +136,7 @@ def _suggest_equal_count(endless: Row, rows: Sequence[Row], bound: Bound) -> Cha
     if traits(metric).kind == "rate" and all(total in row for row in rows):
         return change_metric("Test a different claim, on the packets per multicast", bound, total)
     if traits(metric).kind in ("cost", "peak") and endless.get("ends_at_last_delivery"):
+        # `linger_rounds` is how long a run continues after the last delivery.
         rounds = max(figures.make_figure("run_rounds").mean(row).value for row in rows)
         return Change(
             f"Count {endless['protocol']} for longer", {"linger_rounds": math.ceil(rounds)}

@@ -1,7 +1,8 @@
 """Chooses the metrics that a plain table of means, or `compare`, shows by default.
 
 A row summarizes one cell. In a saturated run, all hosts gossip continuously, and only the load is
-measured. A conviction is a failure detector's report that a host has failed.
+measured. A conviction is a failure detector's report that a host has failed. `false_convictions`
+counts the false positives, and `pause_convictions` the reports about hosts that were only paused.
 """
 
 from collections.abc import Sequence
@@ -20,8 +21,8 @@ from testbed.evaluation.rows.figures import Figure
 
 
 def _choose_table_kind(rows: Sequence[Row]) -> str:
-    """Returns the kind of table for these rows, which selects the metrics whose `shown_in` names
-    it.
+    """Returns the kind of table for these rows. Each metric declares, in `shown_in`, the kinds of
+    table in which it has a column.
 
     The kinds are "rounds" for single multicasts, "stream" for a series of multicasts, "detectors"
     for failure detection alone, "members" for failure detection during a stream, "programs" for
@@ -48,13 +49,15 @@ def _choose_table_kind(rows: Sequence[Row]) -> str:
 def choose_default_columns(rows: Sequence[Row]) -> list[Figure]:
     """Returns the metrics that get a column for these rows, each with its format."""
     shown = list(shown_in(_choose_table_kind(rows)))
-    if figures.is_saturated(rows):  # the traffic only says how long the runs were
+    if figures.is_saturated(rows):  # total traffic would only reflect the length of the runs
         shown = [name for name in shown if name != "traffic"]
         if any(row.get("topology") != "two_subnets" for row in rows):
             shown += figures.BUSIEST_LOAD_METRICS.values()
-    if any("outdated" in row for row in rows):  # it is more informative than this metric
+    # The fraction of stale replicas is more informative than the number of different states.
+    if any("outdated" in row for row in rows):
         shown = [name for name in shown if name != "different_states"]
-    if all("rounds_to_agreement" in row for row in rows):  # it replaces these two
+    # The time until replicas agree replaces the times to reach half of the hosts and all of them.
+    if all("rounds_to_agreement" in row for row in rows):
         shown = [name for name in shown if name not in ("rounds_to_half", "rounds_to_all")]
     if any(figures.make_figure("false_convictions").mean(row).value > 0 for row in rows):
         shown.append(figures.FALSE_RATE)
@@ -74,15 +77,16 @@ MIN_RUNS = 2
 
 
 def choose_load_metrics(rows: Sequence[Row]) -> list[str]:
-    """Returns one metric each for the load of the core, between top-level groups and of the busiest
-    link, if the `rows` have such a metric. The busiest router is added if a core is missing or may
-    be wrongly chosen."""
+    """Returns one load metric for each of three places, if the `rows` have one: the core, the links
+    between top-level groups (such as regions), and the busiest link. The busiest router is added if
+    a network has no core, or if the testbed may have picked the wrong routers as its core."""
     per_round = not any(cell_row.is_stream(row) or cell_summary.is_shown_in_ms(row) for row in rows)
     per_round &= not figures.has_programs(rows)  # programs have different gossip periods
     units = ["round", "multicast"] if per_round or figures.is_saturated(rows) else ["multicast"]
     core = ["core_packets_per_multicast", "added_core_packets"]
     if "round" in units:
-        # In older run directories, only the senders' traces tell runs apart.
+        # Older results have one router count for all concurrent runs. The rate of packets sent to
+        # other subnets comes from the senders' traces, and so has a value for each run.
         core = [
             figures.CORE_LOAD_METRIC,
             *(

@@ -1,7 +1,8 @@
 """Chooses and names the metric that describes the network load of some rows.
 
-A load is counted by routers. The senders' traces replace these counts only if the counts confirm
-them in every cell.
+Loads normally come from the routers' packet counters. The core's load may instead be computed from
+the senders' traces, but only if the two sources agree in every cell. If a network does not define
+its core, the testbed chooses one, and that choice may miss a busier router.
 
 A row summarizes one cell. In a saturated run, all hosts gossip continuously, and only the load is
 measured. The top-level groups are the largest divisions of a network, such as its regions.
@@ -39,7 +40,8 @@ _BUSIEST_UNITS = {
     figures.BUSIEST_LOAD_METRICS["router"]: _PER_ROUND,
     "busiest_router_packets_per_multicast": _PER_MULTICAST,
 }
-"""The metrics of a load with their units, in order of preference."""
+"""These three tables list the metrics for each place in order of preference, with their units.
+`{s}` becomes "s" in the plural."""
 
 
 @dataclass(frozen=True)
@@ -62,7 +64,7 @@ BETWEEN_GROUPS = Place("between groups")
 
 @dataclass(frozen=True)
 class Load(Figure):
-    """A figure that routers have counted."""
+    """A load metric with its column heading (`head`), its unit, and where it is counted."""
 
     place: Place = CORE
 
@@ -80,15 +82,15 @@ def choose_loads(rows: Sequence[Row]) -> list[Load]:
 
 
 def needs_busiest_router(rows: Sequence[Row]) -> bool:
-    """Returns whether the network of some row has no core, or one that may be wrongly chosen; or
-    the runs are saturated and no core had a load."""
+    """Returns whether the network of some row has no core, or has a router that is busier than its
+    automatically chosen core, or whether the core was idle in saturated runs."""
     has_no_core = any("busiest_router" in row and "core_routers" not in row for row in rows)
     return has_no_core or any(map(get_busier_router, rows)) or is_core_idle(rows)
 
 
 def is_core_idle(rows: Sequence[Row]) -> bool:
-    """Returns whether no packet crossed the core while all hosts gossiped, as behind a failed
-    link."""
+    """Returns whether no packet crossed the core while all hosts gossiped, for example because a
+    link had failed."""
     is_idle = all(
         cell_row.get_entry(row, figures.CORE_LOAD_METRIC).get("mean") == 0 for row in rows
     )
@@ -96,14 +98,15 @@ def is_core_idle(rows: Sequence[Row]) -> bool:
 
 
 def choose_core_load(rows: Sequence[Row]) -> Load | None:
-    """Returns the metric of the core's load; None if no row has it in a suitable unit. A row also
-    counts as having it if the load of its external program is marked as not measurable."""
+    """Returns the metric of the core's load; None if no row has it in a suitable unit. The metric
+    is returned even if an external program's idle traffic made it impossible to measure."""
     if figures.has_detection_only(rows):
         return _choose_load_metric(
             {"core_bytes_per_second": "byte{s} per second"}, rows, "core load", CORE
         )
     load = _choose_load_metric(_CORE_UNITS, rows, "core load", CORE)
-    # If only some rows were measured until the protocol stopped, use a count with a common end.
+    # If only some rows were measured until the protocol stopped, use the senders' count, which ends
+    # at the last delivery in all rows.
     if (
         load
         and measurement_checks.mixes_averaging_periods(load.metric, rows)
@@ -124,8 +127,8 @@ def choose_load_between_groups(rows: Sequence[Row]) -> Load | None:
 
 
 def choose_busiest_load(rows: Sequence[Row]) -> Load | None:
-    """Returns the load of each cell's busiest router, under its name if all cells have the same
-    one. None if no router forwarded a packet, as on a single switched LAN."""
+    """Returns the load of each cell's busiest router. It is labelled with the router's name if that
+    is the same in all cells. None if no router forwarded a packet, as on a single switched LAN."""
     if not any(
         cell_row.get_entry(row, metric).get("mean") for row in rows for metric in _BUSIEST_UNITS
     ):
@@ -168,12 +171,13 @@ def mixes_round_lengths(metric: str, rows: Sequence[Row]) -> bool:
 
 def has_inter_subnet_send_rate(rows: Sequence[Row]) -> bool:
     """Returns whether all rows have the senders' count of packets between subnets, and the core's
-    counts confirm it. A run that missed a host has none, and the mean of the other runs is not the
-    cell's load."""
+    counters agree with it. Every run must have this count: a run that missed a host lacks it, and
+    the mean of the remaining runs would be biased."""
     return all(_has_all_crossings(row) and row.get("crossings_are_core_load") for row in rows)
 
 
 def _has_all_crossings(row: Row) -> bool:
+    """Returns whether every valid run with a multicast has a value of `INTER_SUBNET_SEND_RATE`."""
     runs = figures.count_valid_runs(row) - row.get("runs_without_multicast", 0)
     return (
         INTER_SUBNET_SEND_RATE in row
@@ -195,6 +199,6 @@ def describe_inter_subnet_send_rate(rows: Sequence[Row]) -> str:
 
 
 def get_busier_router(row: Row) -> str:
-    """Returns the router or ring that carried significantly more than a core that the testbed chose
-    automatically, or ""."""
+    """Returns the name of the router, or ring of routers, that carried clearly more packets than
+    the automatically chosen core; "" if there is none."""
     return str(row.get("busier_than_core", ""))

@@ -1,8 +1,10 @@
 """Checks whether the costs and times of some rows were measured in the same way, and names the
 differences.
 
-A cost is a *total* if it was counted until the protocol stopped sending, and otherwise *partial*.
-In a *saturated* run, all hosts gossip from the start, for a given number of rounds.
+A row summarizes one cell. A *cost* is a count of packets or bytes. It is a *total* if it was
+counted until the protocol stopped sending, and otherwise *partial*. A *rate* is a load per round or
+second, and a *peak* is a maximum load. In a *saturated* run, all hosts gossip from the start, for a
+given number of rounds. A *program* is an external program that runs in place of a protocol.
 """
 
 from collections.abc import Iterable, Sequence
@@ -19,15 +21,16 @@ from testbed.experiment.settings import AUTO_ROUND_S
 from testbed.spelling import MAX_NAMED, join_or_count
 
 _MAX_AXIS_NAMES = 2
-"""More names would not fit on an axis."""
+"""The maximum number of protocol names that fit in the label of a plot's axis."""
 _MAX_BACKLOG_RATIO = 0.1
-"""A larger backlog could decide a comparison, because costs within 10% count as alike."""
+"""The largest acceptable ratio of bytes still queued to bytes sent. More could change the result of
+a comparison, which treats costs within 10% as equivalent."""
 _DETECTOR_TIMES = tuple(
     f"seconds_to_{event}"
     for event in ("conviction", "first_notice", "last_notice", "goodbye", "return")
 )
-"""The times of failure detectors. A program probes with its own period, so these cannot be
-converted to rounds."""
+"""The metrics for how long a failure detector takes to report that a host has failed, left or
+returned. A program probes with its own period, so these cannot be converted to rounds."""
 
 
 def describe_count_end(metric: str, row: Row) -> str:
@@ -37,16 +40,17 @@ def describe_count_end(metric: str, row: Row) -> str:
 
 
 def find_count_end(metric: str, row: Row) -> str:
-    """Returns the row's `cost_until` if the metric is one of its costs; otherwise ""."""
+    """Returns the event that ended the count of a partial cost, such as the last delivery; "" for a
+    total, and for any other metric."""
     return row.get("cost_until", "") if display(metric).cost and metric in row else ""
 
 
 def is_lower_bound(metric: str, row: Row) -> bool:
-    """Returns whether the horizon cut a cost short in some run or left a percentile unknown, or
-    whether a time `omits_transmission_delay`."""
+    """Returns whether the true value may be higher than the row's. Either a run reached its time
+    limit before a cost or percentile was complete, or `omits_transmission_delay` applies."""
     if cell_row.get_entry(row, metric).get("is_lower_bound"):
         return True
-    if metric == "traffic_to_last":
+    if metric == "traffic_to_last":  # the messages sent until the last delivery
         return bool(row.get("stopped_runs"))
     is_cut_short = describe_count_end(metric, row) and row.get("runs_cut_short")
     return bool(is_cut_short and cell_row.get_entry(row, metric)["mean"])
@@ -68,7 +72,7 @@ def omits_queued_bytes(metric: str, row: Row) -> bool:
 
 
 def compute_backlog_per_host(row: Row) -> float:
-    """Returns the bytes that waited for the link of a live host at the end."""
+    """Returns the bytes per live host that were still queued for sending when the runs ended."""
     return _get_mean(row, "backlog_bytes") / max(1, row["nodes"] - _get_mean(row, "hosts_dead"))
 
 
@@ -87,12 +91,12 @@ def mixes_total_and_partial_costs(metric: str, rows: Iterable[Row]) -> bool:
 
 
 def mixes_averaging_periods(metric: str, rows: Iterable[Row]) -> bool:
-    """Returns whether a rate or a peak is measured up to the protocol's end in only some rows. The
-    rounds after the last delivery are busier or quieter than those before it."""
+    """Returns whether a rate or a peak was measured until the protocol stopped in only some
+    rows. This matters because the load changes after the last delivery."""
     if traits(metric).kind not in ("rate", "peak"):
         return False
-    spreading = (row for row in rows if row.get("sources") != "all" or cell_row.is_stream(row))
-    return len({cell_row.has_partial_costs(row) for row in spreading if metric in row}) > 1
+    unsaturated = (row for row in rows if row.get("sources") != "all" or cell_row.is_stream(row))
+    return len({cell_row.has_partial_costs(row) for row in unsaturated if metric in row}) > 1
 
 
 def mixes_run_lengths(metric: str, rows: Iterable[Row]) -> bool:
@@ -114,8 +118,8 @@ def mixes_run_lengths(metric: str, rows: Iterable[Row]) -> bool:
 
 
 def list_host_percentages(metric: str, rows: Iterable[Row]) -> list[str]:
-    """Returns the different percentages of hosts that a metric such as `rounds_to_reach` stands for
-    in the rows. The user's claims on a result set that percentage, so results may differ in it."""
+    """Returns the distinct values of X in the rows, for a metric such as `rounds_to_reach`, the
+    time to reach X% of the hosts. A user's claim can set X, so it may differ between results."""
     if metric not in HOST_FRACTION_METRICS:
         return []
     fractions = {
@@ -159,8 +163,8 @@ def make_partial_cost_footnote(metric: str, rows: Sequence[Row]) -> str:
 
 
 def _name_partial_rows(metric: str, rows: Sequence[Row]) -> list[str]:
-    """Names the protocols, or else variants, whose costs were counted only in part; empty if such a
-    name also has a row with a total."""
+    """Returns the protocol names of the rows with partial costs. If a protocol also has a row with
+    a total, returns the rows' full labels instead, or nothing if those are ambiguous too."""
     rows = [row for row in rows if metric in row]
     is_partial = [bool(describe_count_end(metric, row)) for row in rows]
     for names in ([row["protocol"] for row in rows], cell_summary.make_row_labels(rows)):
@@ -170,6 +174,8 @@ def _name_partial_rows(metric: str, rows: Sequence[Row]) -> list[str]:
 
 
 def is_unmeasurable(metric: str, row: Row) -> bool:
+    """Returns whether the metric is the core load that a program's multicasts add, and that load
+    cannot be distinguished from the program's idle traffic."""
     return metric == added_load.METRIC and bool(row.get("load_not_measurable"))
 
 
@@ -184,6 +190,7 @@ def is_in_seconds(metric: str) -> bool:
 
 
 def has_round(row: Row) -> bool:
+    """Returns whether the row's protocol or program gossips with a known period."""
     return "round_s" in row and row.get("has_period", True)
 
 
@@ -225,8 +232,8 @@ def depends_on_chosen_round(metric: str, rows: Iterable[Row]) -> bool:
 
 
 def describe_round_lengths(rounds: Iterable[tuple[str, float]], subject: str = "a round") -> str:
-    """Returns `a round lasts 0.2 s`, or a warning if the lengths differ. `rounds` has protocols
-    with their rounds in seconds."""
+    """Returns `a round lasts 0.2 s`, or a warning if the lengths differ. `rounds` has pairs of a
+    protocol and its round length in seconds."""
     protocols: dict[float, dict[str, None]] = {}
     for protocol, round_s in rounds:
         protocols.setdefault(float(f"{round_s:.3g}"), {})[protocol] = None

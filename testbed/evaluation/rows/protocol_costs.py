@@ -1,9 +1,9 @@
 """Compares protocols on a stream (a series of multicasts): how much arrives and when, and how many
 packets that takes as the group grows.
 
-These are the numbers for the plot `third_approach`, which compares gossip with other multicast
-protocols. They come from valid runs without faults other than packet loss. Each run is one sample,
-except at the core, where the sample is a batch (the runs that took place together).
+The numbers are for the plot that compares gossip with other multicast protocols (`third_approach`).
+They come from valid runs without faults other than packet loss. Each run is one sample, except for
+the core's packet counts, where a sample is a batch of concurrent runs.
 
 Control packets, which carry no data, are counted from a run's first multicast to its last. Some
 protocols send them for as long as a run lasts, so a later end would add the wait for the slowest
@@ -30,7 +30,8 @@ from testbed.records.tables import RunTables
 
 LEVEL = 0.95
 SERIES = [*variant_names.VARIANT_COLUMNS, "evidence", "loss_ratio"]
-"""Rows with the same values in these columns form one line of a plot, and have one exponent."""
+"""Rows with the same values in these columns form one line of a plot. One exponent of growth with
+the number of nodes is fitted to each line."""
 POINT = [*SERIES, "nodes"]
 """The columns that identify one point of such a line."""
 PLOT_AXES = ("nodes", "loss_ratio")
@@ -47,11 +48,11 @@ _RUN_COLUMNS = {
     "source_heard_control": ("source_heard_control",),
     "member_heard_control": ("member_heard_control",),
 }
-"""Columns of the table, each mapped to the columns of `select_comparable_streams` that are added to
-compute it. `atomicity` is the fraction of multicasts that reached all receivers or none, and
-`t_last_s` is the time until the last delivery. Counts are per multicast: `source` is what the
-sender sends, `source_heard_control` what it receives without data, and `member_heard_control` what
-each of the others receives without data, on average."""
+"""Maps each column of `tabulate_costs` to the columns of `select_comparable_streams` whose sum it
+is. `atomicity` is the fraction of multicasts that reached all receivers or none, and `t_last_s` is
+the time until the last delivery. The rest count packets per multicast: `source` counts all that the
+source sends, `source_heard_control` the control packets that it receives, and
+`member_heard_control` the control packets that each other node receives, on average."""
 _BATCH_COLUMNS = {
     "core": ("core_packets_per_message",),
     "core_data": ("core_data_per_message",),
@@ -79,9 +80,9 @@ def select_comparable_streams(tables: Sequence[RunTables]) -> list[pd.DataFrame]
 
 
 def _count_control_datagrams(tables: RunTables) -> dict[str, pd.Series[float]]:
-    """Counts, by run, the datagrams without data for each multicast while the source sends.
+    """Returns each run's control packets per multicast, between its first and last multicast.
 
-    Unknown for programs, because they write no trace.
+    The counts are NaN for external programs, because they write no trace.
     """
     is_program = program_runs.is_program_run(tables)
     counts = {
@@ -105,9 +106,9 @@ def tabulate_costs(tables: Sequence[RunTables]) -> pd.DataFrame:
 
     For the fractions and the time, `*_low` and `*_high` are the ends of Student's t interval. They
     are missing for a single run, and if all runs have the same value, for example because
-    everything arrived: without variance there is no interval. `median_s` and `p95_s` are of all
-    delays of all runs together. `*_exponent` is the slope in log-log axes, with its interval:
-    missing with fewer than three sizes, or a mean of zero.
+    everything arrived: without variance there is no interval. `median_s` and `p95_s` are
+    percentiles of the delivery delays of all runs together. `*_exponent` is the slope against the
+    size on log-log axes. It is missing if there are fewer than three sizes, or if a mean is zero.
     """
     rows = [
         row
@@ -182,8 +183,8 @@ def tabulate_message_types(tables: Sequence[RunTables]) -> pd.DataFrame:
 
 
 def find_voided_cells(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """Returns the first run of each cell that is not compared only because all of its runs are
-    voided."""
+    """Returns the first run of each cell that would be compared, except that all its runs are void.
+    In the index, `place` is the position of the cell's run directory in `tables`."""
     named = variant_names.add_variant_column(
         tables, [_select_faultless_streams(one.runs) for one in tables], omitted_settings=PLOT_AXES
     )
@@ -243,7 +244,7 @@ def _summarize_cells(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str
 
 
 def _estimate_mean_of_sum(rows: pd.DataFrame, parts: Sequence[str]) -> Estimate:
-    """Returns the mean of a sum of columns. Its error is NaN with fewer than two numbers."""
+    """Returns the mean of a sum of columns. Its standard error is NaN with under two values."""
     values = rows[[*parts]].sum(axis=1, skipna=False).dropna()
     return estimates.mean(values) if len(values) > 1 else Estimate(float(values.mean()), np.nan)
 

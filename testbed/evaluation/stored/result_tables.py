@@ -24,7 +24,8 @@ def is_sweep(folder: Path) -> bool:
 
 def load_tables(run_dir: Path) -> list[RunTables]:
     """Loads the tables of a run directory, of all finished trials of a sweep, or of all run
-    directories that a validation tested."""
+    directories of a validation. If the result is unfinished, the tables are marked so that claims
+    on them remain open (inconclusive)."""
     if is_sweep(run_dir):
         return [trial.tables for trial in sweep_trials.load(run_dir)]
     loaded = [*map(analysis_cache.load_tables, list_run_directories(run_dir))]
@@ -32,8 +33,8 @@ def load_tables(run_dir: Path) -> list[RunTables]:
 
 
 def list_run_directories(run_dir: Path) -> list[Path]:
-    """Returns the current paths of the run directories that a validation tested. For a run, its own
-    path."""
+    """Returns the current paths of a validation's run directories, which may have been moved. For
+    any other result, returns only `run_dir`."""
     if unfinished.is_unfinished(run_dir):
         return [run_dir]
     path = run_dir / "manifest.json"

@@ -22,7 +22,8 @@ class LossPeriod(NamedTuple):
     backend: str
     links: list[LinkCounts]
     ended_ns: int
-    """The end on the machine's clock, which identifies the period among those of all gossips."""
+    """The end on the machine's monotonic clock, which serves as the period's unique ID. `since_ns`
+    and `until_ns` are on the agents' clock, which may be virtual."""
 
 
 class LossPeriods:
@@ -32,7 +33,8 @@ class LossPeriods:
         """`now_ns` reads the agents' clock."""
         self._links, self._hosts, self._now_ns = links, hosts, now_ns
         self._kinds: dict[frozenset[str], str] = {}
-        """The kinds of the topology's own links between routers, by their ends."""
+        """The category under which each link between routers is reported, keyed by the names of its
+        two routers."""
         if graph := links.net.graph:
             kinds = link_kinds.classify_router_links(graph)
             self._kinds = {
@@ -46,7 +48,8 @@ class LossPeriods:
     def end_period(self) -> None:
         """Ends the current period, and begins the next. If a link was changed during the period,
         only its packets since that change are counted."""
-        with suppress(TestbedError, OSError):  # `packet_balance` reports such an error
+        # If the counters cannot be read, the module `packet_balance` reports the error.
+        with suppress(TestbedError, OSError):
             directions = [*list_shaped_directions(self._links)]
             start_counts, self._start_counts = self._start_counts, {}
             links, occurrences = [], Counter[Any]()
@@ -71,6 +74,7 @@ class LossPeriods:
         return [p for p in self._periods if p.since_ns < stop_ns and p.until_ns > start_ns]
 
     def _classify(self, direction: DirectionLoss) -> str:
+        """Returns the category under which the loss of a link direction is reported."""
         if direction.receiver in self._hosts:
             return link_kinds.RECEIVERS
         if direction.sender in self._hosts:

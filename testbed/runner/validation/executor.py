@@ -1,11 +1,13 @@
 """Runs the steps of a validation's plan, and evaluates each family of claims as its runs finish.
 
 A *step* is one experiment, emulated or simulated. A *family* is a group of claims that share one
-error rate. A *look* is an interim analysis of a family, after which runs may be added. A step's
-`look` is the number of the analysis that needs it, from 0. Some claims also use *samples*, which
-are results of a round-based model instead of runs. The resume log records the finished steps, so
-that an interrupted validation can continue. The package's docstring explains which steps run in
-parallel.
+error rate. A *look* is an interim analysis of a family, after which runs may be added. The keys of
+`plan.looks` are the families that have several. A step's `look` is the number of the analysis that
+needs it, from 0. Some claims also use *samples*, which are results of a round-based model instead
+of runs.
+
+The resume log records the finished steps, so that an interrupted validation can continue. A
+real-time run is *late* if the machine was too busy to keep its schedule.
 """
 
 import sys
@@ -45,7 +47,7 @@ SMALL_EXPERIMENTS_PER_CORE = 2
 would still be mostly idle, but their bursts of packets would coincide more often."""
 
 _MAX_QUEUED_NODES = 256
-"""The largest network in the work queue, which reserves memory for this many hosts per worker."""
+"""The most hosts that a step in the work queue may have. Each worker reserves memory for them."""
 
 
 class _FinishedStep(NamedTuple):
@@ -64,6 +66,7 @@ class PlanExecutor:
     progress: Progress
     cluster: ClusterWorkers | None = None
     load_controller: LoadController = field(default_factory=LoadController)
+    """Estimates the sending rate and the round length that this machine can sustain."""
     _loaded_tables: dict[str, RunTables] = field(default_factory=dict)
 
     @cached_property
@@ -82,8 +85,8 @@ class PlanExecutor:
 
     @contextmanager
     def open_queue(self) -> Iterator[WorkQueue]:
-        """Yields the work queue, and ends it after the body. Even after an error, the resume log
-        gets all finished steps."""
+        """Yields the work queue, and shuts it down when the `with` block ends. All finished steps
+        are added to the resume log, even after an error."""
         try:
             with self._queue:
                 yield self._queue
@@ -145,8 +148,8 @@ class PlanExecutor:
         self._queue.begin({name: tasks[name] for name in [*order, *tasks] if name in tasks})
 
     def _run_step_in_worker(self, step: Step, progress: Progress) -> _FinishedStep:
-        """Runs a step and adds it to the resume log. The worker adds it itself, because the command
-        may be killed before it asks for that step."""
+        """Runs a step and adds it to the resume log. The worker writes the entry, because the main
+        process may be killed before it collects the result."""
         run_step = self._simulate_step if step.simulated else self._emulate_step_in_lab
         path = run_step(step, progress)
         self.resume_log.add(step.name, path)
@@ -340,6 +343,7 @@ class PlanExecutor:
         )
 
     def _emulate_step(self, step: Step, late_run_dir: Path | None = None) -> None:
+        """Emulates one step alone. `late_run_dir` has an earlier attempt whose runs were late."""
         path = emulation.emulate(
             step.experiment,
             seed=self._derive_seed(step),

@@ -71,8 +71,8 @@ def is_variation(manifest: Manifest) -> bool:
 
 
 def may_have_added_runs(manifest: Manifest) -> bool:
-    """Returns whether an extension may have raised the number of runs or rounds. An edited
-    experiment file can do that without any option."""
+    """Returns whether an extension may have raised the number of runs or rounds. A variant of the
+    experiment, such as `[full]`, or an edited experiment file can do that too."""
     steps = manifest.get("arguments", [])[1:]
     keys = {*map(_normalize_key, find_changed_settings([{"arguments": steps}]))}
     has_options = any(step.get("repeats") or step["variant"] != "default" for step in steps)
@@ -83,7 +83,8 @@ def format_changed_line(
     manifests: Iterable[Manifest], rows: Sequence[Row] | None, swept: Sequence[str] = ()
 ) -> str:
     """Returns the line `changed: ...` with the settings that the table of `rows` does not show, or
-    "" if there are none. `rows` is None for a validation, which has no such table."""
+    "" if there are none. `rows` is None for a validation, which has no such table. `swept` names
+    the settings that a sweep varies."""
     shown = []
     if rows is not None:
         shown = [*_ALWAYS_SHOWN, *swept]
@@ -97,9 +98,9 @@ def format_changed_line(
 
 
 def _normalize_key(key: str) -> str:
-    """Returns a form in which a typed key equals the name of its column: `run.check_ms` becomes
-    `check_ms`, and `access.delay_ms` becomes `access delay_ms`. `topology.fan_out` keeps its
-    prefix, because protocols have an option of that name."""
+    """Returns a key of `--set` as the results table spells it: `run.round_s` becomes `round_s`,
+    and `access.delay_ms` becomes `access delay_ms`. `topology.fan_out` keeps its prefix, because
+    protocols have an option of that name."""
     words = re.split(r"[. ]", key)
     if len(words) > 1 and words[0] in _TABLES and key != "topology.fan_out":
         words = words[-1:] if words[0] == "protocol" else words[1:]
@@ -173,7 +174,8 @@ def _compare_parameters(cell: Conditions) -> Iterator[tuple[str, Any]]:
 
 def _compare_run_settings(cell: Conditions) -> Iterator[tuple[str, Any]]:
     """Yields the changed settings of `[run]` that affect the result. It omits those that the
-    testbed may have chosen itself."""
+    testbed may have chosen itself, and those that set only the amount of measurement, such as
+    `repeats`."""
     automatic = [*MEASUREMENT_EFFORT_SETTINGS, "kind"]
     if cell.has_default_warm_up:
         automatic.append("warmup_rounds")

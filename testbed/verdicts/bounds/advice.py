@@ -34,14 +34,16 @@ from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, Finding, Verdict
 
 _MAX_ESTIMATED_RUNS = 100_000
-"""If even this many runs would not decide a claim, the true fraction is about the claimed one."""
+"""The search for the number of runs stops here. If more are needed, the fraction of runs that meet
+the limit is practically equal to the claimed fraction."""
 _MAX_ADVISED_RUNS_FOR_FRACTION, _MAX_ADVISED_RUNS_FOR_MEAN = 10_000, 100_000
 """If more runs are needed, the figure is close to its limit, and no command is suggested."""
 SAFETY_FACTOR_FOR_MEAN = 1.25
-"""The estimated number of runs is multiplied by this factor, because it would decide a claim only
-half of the time."""
+"""The smallest factor by which advice raises the number of runs. It leaves a margin, because the
+estimated number of runs would decide a claim only half of the time."""
 TOO_FEW_RUNS = "more runs are needed"
-"""A reason has no number if a remedy has one, because that number covers all cells of a claim."""
+"""Why a claim is open. This text gives no number of runs, because the suggested `Change` gives one
+number for all cells of the claim."""
 
 
 # The fraction of the runs that meet a limit
@@ -52,8 +54,9 @@ def advise_on_fraction(
 ) -> tuple[str, Change | None]:
     """Returns why a claim is open for lack of runs, and the change that would decide it, or None.
 
-    `met` counts the valid runs that meet the limit, and `runs` includes void runs. `draws` is the
-    number of independent samples if runs shared random faults or a start of a program, and else 0.
+    `met` counts the valid runs that meet the limit, and `runs` includes void runs. Runs are not
+    independent if they had the same random faults, or used the same launch (*start*) of an external
+    program. `draws` is then the number of independent samples, and otherwise 0.
     """
     if not draws:
         if change := _suggest_runs(bound, met, runs):
@@ -103,8 +106,8 @@ def _suggest_runs(bound: Bound, met: Proportion, runs: int) -> Change | None:
 def _suggest_starts(
     bound: Bound, met: Proportion, starts: int, runs: int, concurrent: int
 ) -> Change | None:
-    """Like `_suggest_runs`, for runs that shared some `starts` of a program. Runs that are added
-    for a claim share a start only if they are concurrent."""
+    """Like `_suggest_runs`, but the independent samples are the `starts` (launches) of an external
+    program. Each additional start serves `concurrent` runs."""
     met_by_start = Proportion(met.successes * starts // met.trials, starts)
     if not (change := _suggest_runs(bound, met_by_start, starts)):
         return None
@@ -148,12 +151,12 @@ def advise_on_mean(
 
 
 def explain_tie(bound: Bound, samples: Floats) -> Flaw:
-    """Returns why no number of runs can decide a mean that equals its limit. If every sample meets
-    the limit, the remedy is the same limit on single runs."""
+    """Returns why no number of runs can decide a claim whose mean equals its limit. If every sample
+    meets the limit, it suggests applying the limit to each run instead of the mean."""
     if bound.metric in PERCENTILES:
         return Flaw("no number of runs can decide this tie; claim another limit or percentile")
-    # Some metrics are limited by their mean even without the word `mean`. `per_run` overrides
-    # that, so that the suggested claim limits single runs.
+    # For some metrics, a limit applies to the mean even if the claim does not say `mean`. `per_run`
+    # overrides that, so that the suggested limit applies to each run.
     per_run = can_limit_single_runs(bound.metric)
     has_run_values = per_run or metrics.load(bound.metric).OF == "run"
     if not (has_run_values and all(map(bound.is_met_by, samples))):
@@ -164,6 +167,8 @@ def explain_tie(bound: Bound, samples: Floats) -> Flaw:
 
 
 def _name_rare_run(bound: Bound) -> str:
+    """Returns a phrase for the outlier that could violate the claim, but that a small sample may
+    not contain."""
     if bound.metric in PERCENTILES:
         return "a rare run that violates the limit"
     if bound.most is None:
@@ -177,7 +182,7 @@ def suggest_runs_from_interval(verdict: Verdict) -> Change | None:
     """Returns the change of `repeats` that is likely to narrow the interval of a mean enough for a
     verdict; None if the mean is too close to its limit."""
     # `needs` has the setting that would decide the claim, if the test has named one. `more_runs`
-    # is an estimate of the additional runs.
+    # estimates the additional runs, and `margin` is the range of values that the claim allows.
     if verdict.needs:
         return Change("Add runs", {"repeats": verdict.needs["repeats"]})
     interval = Interval(verdict.low, verdict.high)
@@ -199,6 +204,7 @@ def explain_early_end(
     # `horizon_rounds` is a run's time limit, and `linger_rounds` is how long it continues after the
     # last delivery.
     run = cell_conditions.read_conditions(tables)[rows["cell"].iloc[0]].run
+    # This is the longest time for which a run continued after its last multicast was due.
     longest_rounds = rows["run"].map(outcomes.count_watched_rounds(tables)).max()
     rounds = 4 * math.ceil(max(run.horizon_rounds, longest_rounds))
     limit = (bound.least if bound.most is None else bound.most) or 0

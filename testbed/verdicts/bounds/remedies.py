@@ -30,13 +30,14 @@ class Change(NamedTuple):
     action: str
     """The advice in words, such as "Add runs"."""
     settings: Mapping[str, Any]
-    """The new values. Those of `nodes` are added to the existing sizes."""
+    """The settings to change, with their new values. Values of `nodes` are added to the existing
+    network sizes."""
     experiment: str = ""
     claim: str = ""
     """The claim to test instead of the open one. If `experiment` is set, that experiment tests only
     this claim."""
     replaces: str = ""
-    """The name of the open claim, if the experiment stays the same."""
+    """The text of the open claim that `claim` replaces; "" if the experiment changes too."""
     adds_cells: bool = False
     """Whether the settings are additional values, so that the stored runs can be reused."""
 
@@ -46,8 +47,9 @@ class Change(NamedTuple):
 
 
 def exceed_recorded_runs(change: Change, recorded: int) -> Change:
-    """Returns a change whose `repeats` adds to cells that have `recorded` runs. A verdict on their
-    first runs may ask for fewer, and then an extension would do nothing."""
+    """Returns the change with `repeats` raised above the number of runs already `recorded`, if it
+    only adds runs. A verdict that used only the first runs may ask for fewer than are stored, and
+    then `--extend` would add none."""
     if not change.only_adds_runs or change.settings["repeats"] > recorded:
         return change
     more = more_runs_advice.scale_settings(
