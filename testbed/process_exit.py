@@ -21,6 +21,7 @@ _LONGEST_EXTENSION_S = 30.0
 """Limits the wait for a process that never gets a CPU, or whose disk does not respond."""
 
 _STATE, _GROUP = 0, 2
+"""The positions of the process state and the process group in the result of `_read_stat`."""
 _TICKS = slice(11, 15)
 """The CPU time of a process's threads, and of the children that it has reaped."""
 
@@ -56,7 +57,7 @@ class ExitTimeout:
 def die_with_parent(number: int) -> None:
     """Has the kernel send the caller the signal `number` when the thread that forked it ends.
 
-    Only for a parent with one thread. The setting is lost if the caller's privileges change.
+    Use it only if the parent has one thread. The setting is lost if the caller's privileges change.
     """
     if sys.platform != "linux":
         threading.Thread(target=_poll_parent, args=(os.getppid(), number), daemon=True).start()
@@ -77,7 +78,7 @@ def kill_group(group: int) -> None:
     deadline_s = time.monotonic() + _LONGEST_EXTENSION_S
     with suppress(ProcessLookupError, FileNotFoundError):
         os.killpg(group, signal.SIGKILL)
-        # Their parent is gone, and the process that adopts them may never reap them.
+        # A zombie counts as exited, because the process that adopts an orphan may never reap it.
         for pid in list_group(group):
             while _lives_in_group(str(pid), group) and time.monotonic() < deadline_s:
                 time.sleep(0.002)
@@ -102,7 +103,7 @@ def list_children(pid: int) -> list[int]:
     """Returns the child processes of all threads of a process."""
     pids: list[int] = []
     for thread in _list_threads(pid):
-        with suppress(OSError):  # it has just ended, or the kernel does not tell
+        with suppress(OSError):  # it has just ended, or the kernel does not provide this file
             pids += map(int, Path(f"/proc/{thread}/children").read_text().split())
     return pids
 

@@ -47,6 +47,7 @@ def make_cell(
     check_network: bool,
 ) -> Cell:
     """Fills in the defaults of one cell, and checks that its settings fit together."""
+    # The setting `dead_ratio`, the fraction of hosts that are down, is implemented as a fault.
     dead_ratio = None
     if dead_ratio_fault.KEY in document.grid:
         dead_ratio, faults = dead_ratio_fault.split_dead_ratio(faults)
@@ -65,6 +66,7 @@ def make_cell(
     topology = grid.topology
     filled_parameters = catalog.fill(topology, parameters, only_used=True)
     is_file = catalog.is_file(topology)
+    # The setting `loss_ratio` adds loss to the network, on each link if `loss` is "per_link".
     added_loss = grid.loss_ratio, filled_parameters.get("loss") == "per_link"
     # A fault's `profile` is a schedule of link impairments, which must include the added loss.
     faults = tuple(
@@ -100,7 +102,7 @@ def make_cell(
     # Warn about the protocol's file, and about options that do not suit the round length.
     defaults.warn_of_misfits(plugin, options, cell.run.planned_round_s)
     _check_protocol_support(cell, plugin, is_file)
-    if check_network:  # round-based models skip this, so they can exceed the address space
+    if check_network:  # round-based models skip this, so IP addresses do not limit their size
         graph = cell.graph() if file_graph is None else file_graph
         # Record what the testbed omitted or assumed when it read the network from a file.
         cell = replace(cell, left_out=graph.left_out, assumptions=graph.assumptions)
@@ -129,7 +131,7 @@ def _make_run_settings(
     implements_hold = plugin.protocol.hold is not Protocol.hold
     if run_values.get("kind") == "saturated":
         if document.is_default("sources") and run_values.get("sources") != "all":
-            run_values.pop("sources", None)  # the built-in value is for another kind of run
+            run_values.pop("sources", None)  # this default is meant for another kind of run
         run_values.setdefault("sources", "all" if implements_hold else "one")
     settings = make_settings(RunSettings, run_values)
     if settings.kind == "saturated" and "repeats" not in run_values:
@@ -155,6 +157,7 @@ def _check_protocol_support(cell: Cell, plugin: Plugin, is_file: bool) -> None:
             'sources = "all" every node has a multicast from the start; or set sources = "one" '
             "and enough warmup_rounds"
         )
+    # A "flip" fault flips a bit of a node's state, to emulate memory corruption.
     if any(fault.kind == "flip" for fault in cell.faults) and plugin.protocol.flip is Protocol.flip:
         raise UsageError(
             f'protocol {plugin.name}: no method flip(bit); define it, or remove the "flip" fault'
@@ -179,6 +182,7 @@ def _check_network(cell: Cell, graph: Graph) -> None:
             cell.graph(),
             kind=cell.run.kind,
             round_s=cell.run.round_s,
+            # The longest run: the time from its first multicast to its last, plus the time limit.
             horizon_rounds=cell.run.sending_s() / cell.run.planned_round_s
             + cell.run.horizon_rounds,
             concurrent=cell.run.concurrent,

@@ -9,7 +9,8 @@ network takes one nanosecond, so that their times show the order in which the sc
 
 The agents write their events as records into trace files. A `Piece` is a chunk of a trace:
 (records, the host of each record, the number of torn or unreadable records). A session's `fleet` is
-the set of processes that run its agents or external programs.
+the set of processes that run its agents or external programs, and its `virtual_time_fleet` is None
+in real time. `fleet.is_silent_between_runs` means that hosts send packets only during runs.
 """
 
 import itertools
@@ -133,7 +134,8 @@ class Run:
     last_send_ns: int = 0
     """When a host last sent, or tried to send, a datagram of this run."""
     link_lateness: VoidReason | None = None
-    """How far the shapers fell behind during the run. None if they kept up."""
+    """How much later than configured the emulated links released packets during the run. None if
+    they were on time."""
     losses_at_start: Mapping[Direction, float] = field(default_factory=dict)
     """The loss ratio of each lossy link direction when the multicast started."""
     fault_steps: list[tuple[int, int, int]] = field(default_factory=list)
@@ -194,6 +196,8 @@ class Monitor:
         order: StartCommand,
         checks: GossipChecks,
     ) -> None:
+        """`listener` reports changes to the network, such as links that go down. `order` is the
+        agents' start command. `checks` detects conditions that virtual time cannot emulate."""
         self._checks = checks
         self._pause_factor = 0 if session.virtual_time_fleet else _PAUSE_FACTOR
         self.session, self._listener = session, listener
@@ -367,7 +371,7 @@ class Monitor:
             if change.kind == "restart" and self._restart_loses_rumors:
                 for run, node in itertools.product(self.running, change.nodes):
                     if node in (arrivals_ns := self.session.arrivals_ns[run.number]):
-                        # The node's first arrival becomes history.
+                        # The node loses the rumor, so move its arrival time to `fault_steps`.
                         run.fault_steps.append((arrivals_ns.pop(node), node, 1))
             time_ns = self.injector.inject(step, change.nodes, sides)
             for run, node in itertools.product(self.running, change.nodes):
@@ -384,9 +388,9 @@ class Monitor:
             self._close_complete_runs()
 
     def record_changes(self, *, by_testbed: bool = False) -> None:
-        """Appends the network's new changes to `changes`. `by_testbed` means that the testbed
-        has changed links right after the previous call. Like any fault, that change is recorded
-        with the time at which it began."""
+        """Appends the network's new changes to `changes`. Set `by_testbed` if the testbed
+        itself began to change links right after the previous call. The change then gets the time
+        of that call, because faults are recorded with the time at which they began."""
         with self.lock:
             if self._closed.is_set():
                 return
@@ -418,8 +422,9 @@ class Monitor:
         ).state
 
     def replay_convictions(self, run: Run) -> Iterator[tuple[int, int, set[tuple[int, int]]]]:
-        """Yields the start and end of each round of a run, and the set of pairs (live node, node
-        that it considers dead) at that end. The same set object is updated and yielded again."""
+        """Yields the start and end of each round of a run, and the *convictions* at that end:
+        the pairs (live node, node that its failure detector considers dead). The same set object is
+        updated and yielded again."""
         with self.lock:
             kills = [each for each in self.changes if each.kind == "kill"]
             events: list[DetectorReport | Change] = [*run.detector_reports, *kills]
@@ -492,6 +497,7 @@ class Monitor:
 
     def _make_load(self, counts: Sequence[Count]) -> Load:
         graph = self.session.layout.graph
+        # `with_own` also counts the traffic that each link gets from its router's own subnets.
         amounts = loads.sum_traffic_counts(graph, counts, self._data_types, with_own=True)
         return Load(select_leaving_core(graph, counts), lambda: amounts)
 
@@ -507,6 +513,7 @@ class Monitor:
                 graph, list_counts(readings), self._data_types, with_own=True
             )
 
+        # Packets may leave the core and return to it through the `detour_routers`.
         core_routers = sorted(readings.keys() & (graph.cores | graph.detour_routers))
         return Load(select_leaving_core(graph, list_counts(core_routers)), sum_amounts)
 
@@ -576,6 +583,7 @@ class Monitor:
 
     def _extract_detector_reports(self, piece: collector.Piece) -> Iterator[DetectorReport]:
         records, hosts, _ = piece
+        # A note is a named value that a protocol has logged; here, the number of another node.
         notes = records["event"] == Event.note
         for fields, node in zip(records[notes].tolist(), hosts[notes].tolist(), strict=True):
             note = Record(*fields)
@@ -597,6 +605,7 @@ class Monitor:
 
     def _poll(self) -> None:
         """Reads the agents' reports, and takes the samples that are due."""
+        # These report crashed agents, and an error that has stopped virtual time.
         for reason in (*self.session.deaths(), self.session.skip_failure):
             if reason and not self.failure:
                 self.failure = reason.text

@@ -1,6 +1,6 @@
 """Finds the loss that a user has set or removed with `tc` on a kernel that has netem.
 
-The testbed's shapers do not manage these queues. Their packet counts are omitted, because
+The testbed does not manage such queues. It does not read their packet counts, because
 `tc qdisc change` does not reset them, so they may include packets from an earlier setting.
 """
 

@@ -8,13 +8,13 @@ from typing import NamedTuple
 
 
 class Skip(NamedTuple):
-    """A *skip*: a command to advance virtual time. It ends at `until_ns`, after the instant at
-    which its `goal` is reached, or at an error. Only one run may be in progress if it has a
-    goal."""
+    """A *skip*: a command to advance virtual time. It ends at `until_ns`, when its `goal` is
+    reached, or at an error. An *instant* is one value of the virtual clock, at which several events
+    may be due. A skip with a goal requires that only one run is in progress."""
 
     until_ns: int
     before: bool = False
-    """Whether the events of the instant `until_ns` are left for the next skip."""
+    """Whether the skip ends before the events that are due at exactly `until_ns`."""
     goal: str = ""
     """The condition that ends the skip early. With "infected", all `awaited` nodes have received
     the multicast. With "settled", they have delivered, or declared lost, every multicast of a
@@ -27,5 +27,5 @@ class Skip(NamedTuple):
     """Whether the skip continues the previous one, and so keeps its limit on the datagrams in
     flight. That limit ends a skip if the protocol causes a broadcast storm."""
     missing: Sequence[tuple[int, int]] = ()
-    """Pairs of a run and a number of nodes. The skip also ends after the instant at which that many
-    further nodes have received the multicast of one of these runs."""
+    """Pairs of a run's number and the count of nodes that still lack its multicast. The skip also
+    ends after the instant at which, in any of these runs, that many more nodes have received it."""

@@ -19,7 +19,8 @@ _FIXED_SETTINGS = ("nodes", "loss_ratio")
 
 @dataclass(frozen=True)
 class Varied:
-    """Cells that can be compared, with the words that tell them apart."""
+    """Cells that can be compared, with the words that tell them apart. Each of the `rows` has the
+    summary statistics of one cell."""
 
     rows: Sequence[Row]
     names: Sequence[str]
@@ -31,13 +32,17 @@ class Varied:
     """The name of the numeric setting that varied for one protocol, by which the rows are sorted;
     "" if there is none."""
     loss: str = ""
-    """The loss of all rows in words; empty if they differ in it, or if no cell has any."""
+    """A phrase for the packet loss that all rows share; empty if their losses differ, or if no cell
+    has loss."""
 
 
 def find_main_cells(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
-    """Returns the cells that differ only in the main varied setting. None if no cell has a result,
-    or if the cells form no numeric series, and either two share a name or more than two remain with
-    unequal sizes or losses. `swept` names the settings that a parameter sweep has varied."""
+    """Returns the cells that differ only in the main varied setting, or None if no cell has a
+    result. `swept` names the settings that a parameter sweep has varied.
+
+    Unless one numeric setting tells the cells apart, it also returns None if two of them have the
+    same name, or if there are more than two and their sizes or loss ratios differ.
+    """
     named = [
         pair for pair in zip(label_rows(rows, swept), rows, strict=True) if has_result(pair[1])
     ]
@@ -93,7 +98,8 @@ def _find_numeric_series(rows: Sequence[Row], swept: Sequence[str], loss: str) -
 
 
 def label_rows(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[str]:
-    """Returns the protocol of each row, with the settings, also swept ones, that tell it apart."""
+    """Returns a name for each row: its protocol, and the settings that tell it from the other
+    rows, including the `swept` ones."""
     settings = row_settings.find_varied(rows, swept)
     return row_settings.name_rows(
         settings, omitted_settings=row_settings.list_paired_with_size(settings)

@@ -1,13 +1,14 @@
 """Tests the growth rates that a user claims, such as `rounds_to_all = O(log N)`.
 
-Each series of sizes in the table gets a verdict, from the very means that the table shows. So a
-sweep, a script's runs and a stored result are tested alike. `stats/growth_tests.py` has the
-statistical test.
+A *series* is a set of cells that differ only in the number of hosts. Each series gets a verdict,
+based on the same means that the results table shows. So a sweep, a script's runs and a stored
+result are tested alike. `stats/growth_tests.py` has the statistical test.
 
 A row's field "laws" has an *entry* for each claim, with its text ("bound") and its growth rate
-("law"). An *obstacle* (a `Flaw`) is a reason why no verdict can be given, and is reported under
-`blocks`. `doubts` are reasons why the means cannot support a claim, although they may refute it. A
-*remedy* (a `Change`) is advice on how to decide an open claim.
+("law"). `Evidence` pairs a cell's row with that entry. An *obstacle* (a `Flaw`) is a reason why no
+verdict can be given, and is reported under `blocks`. `doubts` are reasons why the means cannot
+support a claim, although they may refute it. A *remedy* (a `Change`) is advice on how to decide an
+open claim.
 """
 
 import math
@@ -47,8 +48,8 @@ def evaluate_growth_rates(
         kinds = run_kinds.select_kinds_with_metric(
             [row for row in rows if _find_entry(row, rate)], metric
         )
-        for kind, own in kinds.items():
-            for settings, series in split_series(Grid(own, swept)):
+        for kind, rows_of_kind in kinds.items():
+            for settings, series in split_series(Grid(rows_of_kind, swept)):
                 name = " ".join(_name_series(settings, kind if len(kinds) > 1 else ""))
                 cells = [
                     Evidence(r, _find_entry(r, rate), f"with {r['nodes']:,} hosts") for r in series
@@ -82,12 +83,14 @@ def _list_series_axes(grid: Grid) -> list[str]:
         keys = (cell.values(["protocol", "topology", *fixed]) for cell in grid.cells)
         return row_settings.varies_within(settings, "nodes", keys)
 
-    sizing = [name for name in parameters if varies_size([p for p in parameters if p != name])]
+    size_parameters = [
+        name for name in parameters if varies_size([p for p in parameters if p != name])
+    ]
     axes = [axis for axis in grid.axes if axis != "nodes"]
-    if len(sizing) < 2 or varies_size(parameters):
+    if len(size_parameters) < 2 or varies_size(parameters):
         return axes
-    longest = max(sizing, key=lambda name: len({own.get(name) for own in settings}))
-    return [name for name in dict.fromkeys([*axes, *sizing]) if name != longest]
+    longest = max(size_parameters, key=lambda name: len({each.get(name) for each in settings}))
+    return [name for name in dict.fromkeys([*axes, *size_parameters]) if name != longest]
 
 
 def _name_series(settings: Mapping[str, Any], kind: str) -> Iterator[str]:
@@ -117,7 +120,7 @@ def _evaluate_series(
         part=bound,
         statement=f"{bound}, over {growth.size_range}",
         source="the experiment",
-        expected="supported",
+        expected="supported",  # the user expects the claim to hold
         conditions={**settings, "sizes": [*means]},
         measured=growth.exponent if growth.has_enough_sizes and not obstacle else None,
         unit="exponent of N",
@@ -129,7 +132,7 @@ def _evaluate_series(
         notes=() if obstacle else _note_missed_hosts(metric, rows),
         runs=runs,
         voided=sum(row["voided"] for row in rows),
-        evidence=entries[0]["evidence"],
+        evidence=entries[0]["evidence"],  # "emulated" or "simulated"
         clock=entries[0]["clock"],
         shown=_format_end_means(figure, rows),
         curves=() if obstacle else _make_growth_curves(means, rate, metric, name),
@@ -190,8 +193,8 @@ def _describe_cell(
 def _describe_refutation(
     means: growth_tests.Means, decision: growth_tests.Decision, problems: Sequence[str]
 ) -> str:
-    """Names the slowest growth rate that holds in place of a refuted one, but only if the next
-    slower rate is refuted too. Otherwise that one may be the true rate."""
+    """Returns the text for a refuted growth rate. It names the slowest rate that holds, unless the
+    test of the next slower rate is inconclusive, because that one may then be the true rate."""
     slowest = growth_tests.find_slowest(means) if decision.word == growth_tests.REFUTED else ""
     if slowest and not problems:
         slower = growth_laws.LAWS[max(growth_laws.LAWS.index(slowest) - 1, 0)]
@@ -225,7 +228,8 @@ def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Flaw]:
         rows, rate = [cell.row for cell in cells], cells[0].entry["law"]
         yield Flaw(lack, remedy=_add_sizes(rows, rate))
     for obstacle in series_obstacles.find_too_few_runs(cells):
-        if obstacle.remedy and "concurrent" in obstacle.remedy.settings:  # more runs would not help
+        # If the remedy changes how many runs take place at once, more runs alone would not help.
+        if obstacle.remedy and "concurrent" in obstacle.remedy.settings:
             yield obstacle
 
 

@@ -44,7 +44,8 @@ class TrialVerdicts(NamedTuple):
     evidence: str
     """Whether the runs were "emulated" or "simulated"."""
     configurations: Collection[Configuration] = ()
-    """The configurations that a claim names, and that have runs in this trial."""
+    """The combinations of settings that a claim names, such as `push, nodes=16`, and that have runs
+    in this trial."""
 
 
 def is_series_verdict(verdict: Verdict) -> bool:
@@ -75,10 +76,10 @@ def evaluate_thresholds(tables: RunTables, point: Mapping[str, Any]) -> TrialVer
     conditions of each verdict unless these already include them."""
     verdicts, claims = [], read_bounds(tables.manifest)
     for verdict in thresholds.evaluate(tables, summarize_cells(tables)) if claims else ():
-        own = verdict.conditions
-        known = {*own, *own["options"], *own["parameters"]}
+        conditions = verdict.conditions
+        known = {*conditions, *conditions["options"], *conditions["parameters"]}
         swept = {key: x for key, x in point.items() if key.rpartition(".")[2] not in known}
-        verdicts.append(replace(verdict, conditions={**own, **swept}))
+        verdicts.append(replace(verdict, conditions={**conditions, **swept}))
     ran = set()
     for configuration in {each for bound in claims for each in list_configurations(bound)}:
         for index in tables.runs["cell"].unique():
@@ -100,15 +101,16 @@ def combine_trials(
     verdicts = evaluate_series(rows, swept, advise) + remedy_text.add_bound_remedies(
         on_numbers, rows, advise
     )
-    # The claims that got a verdict. `set_limit` restores each to the form that the user stated.
-    results = [
+    # A verdict stores a limit such as `2*log2(N)` as its value in one cell. `set_limit` resets that
+    # value, so that the claim equals the one that the user stated.
+    evaluated_claims = [
         set_limit(Bound(**each["claim"])) for verdict in verdicts for each in verdict.details[:1]
     ]
     claims = dict.fromkeys(each for trial in trials for each in trial.claims)
     ran = {each for trial in trials for each in trial.configurations}
     for bound in claims:
         evidence = trials[0].evidence
-        if bound not in results:
+        if bound not in evaluated_claims:
             reason = "this claim applies to none of the result's cells"
             verdicts.append(_make_open_verdict(bound, bound.cells or "all", reason, rows, evidence))
             continue
@@ -126,10 +128,11 @@ def _advise_addition(missing: Configuration, rows: Sequence[Row], advise: Remedy
     result does not record that protocol's file."""
     settings = dict(missing)
     protocol = settings.pop(cell_choice.PROTOCOL, "")
-    own = [
+    protocol_rows = [
         row for row in rows if not protocol or cell_choice.has_protocol(protocol, row["protocol"])
     ]
-    if not (own and settings) or rows[0].get("live"):
+    # "live" marks the runs of a script or the prompt.
+    if not (protocol_rows and settings) or rows[0].get("live"):
         return f"Add the missing runs: run {cell_choice.format_configuration(missing)}"
     values: dict[str, Any] = {**settings}
     for key, text in settings.items():
@@ -137,7 +140,7 @@ def _advise_addition(missing: Configuration, rows: Sequence[Row], advise: Remedy
             values[key] = json.loads(text)
     if "nodes" in values:
         values["nodes"] = [values["nodes"]]
-    return advise(Change("Add the missing runs", values, adds_cells=True), own)
+    return advise(Change("Add the missing runs", values, adds_cells=True), protocol_rows)
 
 
 def _make_open_verdict(
@@ -148,7 +151,7 @@ def _make_open_verdict(
         part=str(bound),
         statement=str(bound),
         source="the experiment",
-        expected="supported",
+        expected="supported",  # the user expects the claim to hold
         conditions={"sizes": []},
         # `blocks` lists the reasons why the runs cannot decide the claim.
         blocks=(reason,),

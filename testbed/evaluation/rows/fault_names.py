@@ -26,9 +26,9 @@ _FAULT_LABELS = {
 
 
 def name_live_faults(cell: Conditions) -> str:
-    """Returns the faults of a script as the name of a row: "h8 killed; healed in round 6". Faults
-    get different names unless they differ only in the schedule of a `weather` fault, which changes
-    the impairments of links over time."""
+    """Returns the faults of a script as the label of a table row, such as "h8 killed;
+    healed in round 6". A `weather` fault changes the impairments of links over time. Its schedule
+    is the only difference between faults that the label omits."""
     names = []
     for fault in cell.faults:
         # `sets` are the sides of a partition. Other faults affect one link or one set of nodes.

@@ -3,11 +3,11 @@ what it cost.
 
 A row summarizes one cell. The headline (a result's summary sentence), the table and `compare` all
 take their figures from the function `choose_summary_figures`. A `Figure` has the unit of its
-metric, and a `ResultKind` says which hosts or messages it counts, so these outputs always agree.
+metric, and the *topic* (a `ResultKind`) says what the runs measure, so these outputs always agree.
 
-A cost is a total if it was counted until the protocol stopped sending, and is partial otherwise. A
-row's field `cost_until` says when a partial count ended. The module `measurement_checks` checks
-whether rows were measured in comparable ways.
+A *cost* is a count of messages or bytes. It is a total if it was counted until the protocol stopped
+sending, and is partial otherwise. A row's field `cost_until` says when a partial count ended. The
+module `measurement_checks` checks whether rows were measured in comparable ways.
 """
 
 import math
@@ -159,7 +159,8 @@ class Figure:
         )
 
     def _find_defined_count_end(self, rows: Sequence[Row]) -> str:
-        """Returns `cost_until` for a metric whose definition ends the count; otherwise ""."""
+        """Returns when the count ended, for a metric that by definition counts only until the last
+        delivery; otherwise ""."""
         if self.metric == _TRAFFIC_TO_LAST and any(count_hosts("missed", row) > 0 for row in rows):
             return "until the last delivery"
         if self.metric in (_TRAFFIC_TO_LAST, "core_crossings_per_round"):
@@ -177,7 +178,8 @@ FALSE_RATE, BANDWIDTH = "false_conviction_rate", "sent_bytes_per_second"
 _TRAFFIC_TO_LAST = "traffic_to_last"
 """The traffic until the last delivery."""
 _IN_SECONDS = {"rounds_to_all": "seconds_to_all", "t_last": "seconds_to_last"}
-"""The metrics that replace a time in rounds if protocols forward on receipt."""
+"""For each time in rounds, the same time in seconds. It is shown if rounds are no useful unit, for
+example because protocols forward messages at once. `t_last` is the time until the last delivery."""
 
 
 _METRIC_NAMES = {"t_last": "rounds to last"}
@@ -237,7 +239,8 @@ FAILURE_DETECTION = ResultKind(
     ("false_convictions",),
     time_prefix="in a mean of",
 )
-"""Failure detection. `noticed` is the fraction of the expected failure reports that were made."""
+"""Failure detection. `noticed` is the fraction of the expected failure reports that were made, and
+`false_convictions` counts the reports about hosts that had not failed."""
 BIT_FLIPS = ResultKind(
     "misled", 0, "gave wrong data to no host", "gave wrong data to {} of the hosts"
 )
@@ -260,7 +263,7 @@ STREAM = ResultKind(
     ("msgs_per_op", "core_packets_per_multicast", "sent_bytes"),
     time_prefix="in a mean of",
 )
-"""A series of multicasts."""
+"""A series of multicasts. `msgs_per_op` is the Maelstrom test tool's messages per operation."""
 SINGLE_MULTICAST = ResultKind(
     "residue",
     0,
@@ -269,7 +272,8 @@ SINGLE_MULTICAST = ResultKind(
     ("rounds_to_all", "seconds_to_all"),
     ("traffic", "added_core_packets"),
 )
-"""A single multicast. `residue` is the fraction of hosts that it missed."""
+"""A single multicast. `residue` is the fraction of hosts that it missed, `traffic` counts its
+messages, and `added_core_packets` counts the core packets that it adds to background traffic."""
 
 
 @dataclass(frozen=True)
@@ -281,7 +285,7 @@ class SummaryFigures:
     cost: Figure | None
 
     def share(self, row: Row) -> float:
-        """Returns the row's fraction of success, 0..1, such as the fraction of hosts reached. If
+        """Returns the row's success rate, from 0 to 1, such as the fraction of hosts reached. If
         the topic is a load, it returns the load."""
         assert self.topic is not None
         value = make_figure(self.topic.metric).mean(row).value
@@ -341,7 +345,8 @@ def _choose_time(topic: ResultKind, rows: Sequence[Row]) -> Figure | None:
     prefers_seconds = has_programs(rows) and not seconds_mislead
     times = [name for name in topic.times if prefers_seconds and name.startswith("seconds")]
     time = _find_common_figure([*times, *topic.times], rows)
-    # Ignore round lengths that the testbed chose, because they only reflect the machine's load.
+    # `given_round_s` is a round length that the user set. Ignore the sizes for which the testbed
+    # chose all lengths, because those only reflect the machine's load.
     sizes_with_round = {row["nodes"] for row in rows if row.get("given_round_s")}
     periods = {
         (r["nodes"], r.get("given_round_s") or r["round_s"])
@@ -517,7 +522,7 @@ def has_programs(rows: Sequence[Row]) -> bool:
 
 
 def is_saturated(rows: Sequence[Row]) -> bool:
-    """Returns whether all nodes spread one multicast from the start, so that only the load is
+    """Returns whether all hosts have the multicast from the start, so that only the load is
     measured."""
     return (
         bool(rows)

@@ -1,13 +1,13 @@
 """Writes the runs of live gossip as an ordinary run directory, and merges later saves into it.
 
-The directory itself is the only state, so the saves may come from several processes. A run is
-identified by its gossip, its seed and its start time. If it has continued since it was saved, its
-rows are replaced. In virtual time, a run with the seed, source and cell of another gossip's run is
-a copy, and is not stored.
+The directory itself is the only state, so the saves may come from several processes. A *gossip* is
+the result of one call of `start_gossip`. A run is identified by its gossip, its seed and its start
+time. If it has continued since it was saved, its rows are replaced. In virtual time, a run with the
+seed, source and cell of another gossip's run is a duplicate (a *copy*), and is not stored.
 
 A measurement's `order` is the command that started the run on the agents. A "dissemination" run is
 the spread of one rumor, and a "saturated" run measures the load while all hosts gossip. In the
-stored data, a "boot" is one network.
+stored data, a "boot" is one network, and "recording" is the routers' load over a whole gossip.
 """
 
 import os
@@ -238,6 +238,7 @@ class _MergedRuns:
         for run, each in enumerate(self._new, int(max(self._kept_runs, default=0)) + 1):
             source = int(each.order.sources[0])
             self._origins.append({"run": run, "gossip": each.gossip_id, "source": source})
+        # Record the protocol's periodic timers in each new cell. A dry run finds them.
         for identity, cell in [*self._cells.items()][kept_cells:]:
             self._cells[identity] = protocol_traits.attach_timers(cell)
         self._repeats = Counter(
@@ -305,6 +306,7 @@ class _MergedRuns:
                 "origins": self._origins,
                 "gossips": self._gossips,
                 "parameters": derived,
+                # Numbers that tell apart different networks with equal settings.
                 "variants": saved_cells.number_variants([*self._cells.values()], derived),
                 "claims": named_claims,
                 # Whether the summary also lists open (inconclusive) claims.
@@ -319,6 +321,7 @@ class _MergedRuns:
         repeated = stored_health.get("repeated_runs", 0) + sum(each.discarded for each in self._new)
         if repeated:
             checkpoints.add({}, notes=[{"repeated_runs": repeated}])
+        # These are the links' rate and queue limits that virtual time has ignored.
         if limits := stored_health.get("limits_left_out"):
             checkpoints.add({}, notes=[{"limits_left_out": limits}])
         program_warnings = [*stored_health.get("program_warnings", ())]
@@ -335,8 +338,9 @@ class _MergedRuns:
         return checkpoints
 
     def _add_balance(self, stored: Sequence[str], checkpoints: Checkpoints) -> None:
-        """Adds the results of `packet_balance` to the health report: the first unexplained packet
-        loss of each cell, and why some losses could not be checked."""
+        """Adds the results of the *packet balance*, which compares sent, received and dropped
+        packets, to `health.json`: the first unexplained packet loss of each cell, and why some
+        losses could not be checked. `stored` has these messages from earlier saves."""
         first: dict[int, str] = {}
         for each, index in zip(self._new, self._cells_of_new_runs, strict=True):
             name = f"{each.network.topology} of {each.network.graph.nodes}"
@@ -390,7 +394,8 @@ class _NewRuns(RunTableBuffer):
         self._run = checkpoints.last("run", 0)
         self._network_numbers: dict[Graph, int] = {}
         self._loss_periods: dict[int, list[LossPeriod]] = {}
-        """The periods that no earlier run has included, by network number."""
+        """The packets that lossy links were offered and dropped in each time interval, by network
+        number. An interval may overlap several runs, but is stored only once."""
         stored = checkpoints.joined("boots")
         self._used_periods = {at_ns for boot in stored for at_ns in boot.get("loss_periods_ns", ())}
         self._events = [collector.make_empty_events()]
@@ -452,25 +457,30 @@ class _NewRuns(RunTableBuffer):
         }
         # The graph's `places` are its routers and link directions, in the order of the table.
         rows = np.array([counter_rows.get(ends, -1) for ends in run.cell.graph().places])
+        # `measured.bridges` are the switches whose counters do not record a packet's origin.
         bridges = [
             row for name, row in run.cell.graph().numbers.items() if name in measured.bridges
         ]
         for first, last in pairwise(loads.choose_reading_periods(len(readings) - 1)):
             (from_ns, before), (until_ns, after) = readings[first], readings[last]
-            # Routers and links without counters get -1, and `write` omits them.
+            # `amounts` has the packets and bytes of each router and link. Those without counters
+            # get -1, and `write` omits them.
             amounts = np.where(rows[:, None] < 0, -1, (after.amounts - before.amounts)[rows])
             amounts[bridges, 4:] = -1  # these columns depend on where a packet came from
             self.add_load([run], amounts, until_ns - from_ns, last - 1)
 
     def _check_ignored_limits(self, events: pd.DataFrame) -> None:
-        """Voids the runs in virtual time that came near a rate or queue limit."""
+        """Voids the runs in virtual time that came near a link's rate or queue limit, because
+        virtual time ignores those limits."""
         by_cell: dict[int, list[Replicate]] = {}
         for each in self.replicates:
             if each.cell.run.clock == "skip":
                 by_cell.setdefault(each.cell.index, []).append(each)
         for replicates in by_cell.values():
-            own = events[events["run"].isin([each.order.run for each in replicates])]
-            if limits := ignored_limits.check_spare_capacity(replicates[0].cell, replicates, own):
+            cell_events = events[events["run"].isin([each.order.run for each in replicates])]
+            if limits := ignored_limits.check_spare_capacity(
+                replicates[0].cell, replicates, cell_events
+            ):
                 self.checkpoints.add({}, notes=[{"limits_left_out": limits}])
 
     def write(self, experiment: Experiment) -> pd.DataFrame:

@@ -3,7 +3,8 @@
 In a *dissemination*, a number of multicasts spread at the same time, until each has reached every
 node or its time limit. In a *saturated* cell, every node gossips several multicasts in each round.
 In a *stream*, sources send many multicasts. A `Replicate` is the record of one run, and its `order`
-is the command that starts the run on the agents.
+is the command that starts the run on the agents. Its `reasons` say why the run is void, such as the
+crashed agents that `Session.deaths` reports. A *horizon* is a run's time limit.
 
 The packet counters of all routers are read before and after a group of disseminations or streams.
 In streams and under timed faults, the core is also read in each round. In a saturated cell, the
@@ -53,7 +54,7 @@ READ_TIME_PER_LINK_S = 0.0005
 
 READ_INTERVAL_PER_LINK_S = 20 * READ_TIME_PER_LINK_S
 """The minimum interval between two readings of all routers during a run, per link of the network.
-With it, the readings use at most a twentieth of a processor."""
+With it, the readings use at most 5% of a CPU core."""
 
 
 class Workloads:
@@ -228,11 +229,14 @@ class Workloads:
         final_reading, is_idle = idle_traffic.wait_until_idle(
             readings[0],
             self._meter.read(),
+            # The run's time limit.
             DoublingLimit(cell, round_s, group[-1].start_ns).end_ns,
             is_fault_free=not (cell.faults or any(cell.losses())),
         )
         deaths = self._session.deaths()
         for replicate in group:
+            # `until_idle` records that counting continued past the run's end. `quiet_ns` is when
+            # the program stopped sending, or -1 if its traffic never returned to the idle rate.
             replicate.until_idle, replicate.quiet_ns = True, replicate.stop_ns if is_idle else -1
             replicate.reasons += deaths
         dissemination.fault_injector.end(revives=False)
@@ -272,6 +276,7 @@ class Workloads:
         queued packets add to them. Returns None without rate limits."""
         if uses_skip_clock(cell) or not has_rates(self._session.graph):
             return None
+        # Let the last packets cross the network first.
         self._session.wait_until(time.monotonic() + crossing_time_s(cell))
         return self._meter.read()
 
@@ -297,6 +302,7 @@ class Workloads:
         cell, round_s = replicates[0].cell, replicates[0].order.round_s
         planned_group_s = estimate_planned_s(self._experiment, cell) * len(replicates) / total_runs
         self._session.wait_until_idle()  # earlier runs must leave no queued packets
+        # Draw new random states for burst loss and correlated jitter, so that runs are independent.
         self._session.shaping.redraw_states()
         batch = make_saturated_batch(cell, replicates)
         fault_injector = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
@@ -370,8 +376,9 @@ class Workloads:
         for batch in planned_batches:
             self._prepare_programs(cell, batch)
             group = batch.replicates
-            # A fault may be late by a tenth of this time. A program's rounds are not synchronized
-            # with the faults, but its multicasts are, so their interval counts as well.
+            # A fault may be injected late by a tenth of this time. An external program's rounds are
+            # not synchronized with the faults, but its multicasts are. So use the interval between
+            # multicasts if that is longer than a round.
             fault_time_scale_s = max(round_s, cell.run.interval_s) if program else round_s
             if program and not cell.run.messages:
                 fault_time_scale_s = max(round_s, DEFAULT_PERIOD_S)
@@ -420,9 +427,8 @@ class Workloads:
             due_ns = min(self._meter.due_ns, *(horizon.next_ns for horizon in horizons.values()))
             timeout_s = (due_ns - time.monotonic_ns()) / 1e9
             if any(horizon.phase is Phase.STOPPING for horizon in horizons.values()):
-                timeout_s = min(
-                    timeout_s, POLL_TIMEOUT_S
-                )  # agents do not report that a run is quiet
+                # Poll, because agents do not announce that they have stopped sending.
+                timeout_s = min(timeout_s, POLL_TIMEOUT_S)
             timeout_s = min(timeout_s, fault_injector.next_s - fault_injector.seconds())
             settlements = self._session.take_settled_nodes(
                 timeout_s=min(max(timeout_s, 0.001), 0.5)
@@ -440,7 +446,8 @@ class Workloads:
                     self._progress.reached(
                         number, settled_count, active_runs[number].cell.nodes, rounds
                     )
-            # Streams do not wait for nodes that will not come back.
+            # Do not wait for failed nodes, unless the fault schedule (`playback`) still has a step
+            # in which nodes recover.
             failed_nodes = (
                 frozenset()
                 if fault_injector.playback.has_pending_recovery
@@ -488,6 +495,7 @@ class Workloads:
         all runs of the batch."""
         if cell.faults:
             self._tables.pending.fault_windows |= dict.fromkeys(batch.runs, fault_injector.windows)
+            # `unplugged` has the nodes whose link went down.
             self._tables.pending.unplugged_nodes |= dict.fromkeys(
                 batch.runs, frozenset(fault_injector.unplugged)
             )

@@ -34,11 +34,12 @@ class Comparison:
     answer: Answer = field(compare=False, repr=False)
     """The results table of the paired cells, with its sentences."""
     thresholds: Answer = field(compare=False, repr=False)
-    """The verdicts on the thresholds of both groups. Each title names its group."""
+    """The verdicts on the user's numeric limits, for both groups. Each title names its group."""
     labels: tuple[str, str]
-    """Short names: those of two protocols, values or named results, or else A and B."""
+    """The groups' labels in the output. They equal `names` if these are protocols, selections from
+    one result, or names that the user gave. Otherwise they are A and B."""
     omissions: tuple[str, ...]
-    """Sentences on the loads and the chosen metrics that are left out."""
+    """Sentences on the loads that could not be measured, and on missing metrics."""
     in_virtual_time: tuple[str, ...]
     """The names of the groups that ran in virtual time. It is empty if `changed` already lists the
     setting `clock`."""

@@ -39,7 +39,8 @@ from testbed.summary.answer import result_words
 
 
 def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
-    """Yields a sentence on each chosen metric of a single cell, which has no table."""
+    """Yields a sentence on each metric that the user chose, for a result with only one cell. Such a
+    result is printed without a table."""
     for measure in chosen:
         name = measure.figure.metric
         if (
@@ -49,13 +50,13 @@ def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
         ):
             mean = measure.figure.mean(row)
             number, interval = result_words.format_with_interval(mean)
-            # This prefix marks a lower bound. `omits_transmission_delay` means that virtual time
-            # ignored the links' rates.
+            # `above` is the prefix of a lower bound. `omits_transmission_delay` means that virtual
+            # time ignored the links' rates. `amounts` formats the mean with its unit.
             above = "at least " if measurement_checks.omits_transmission_delay(name, row) else ">"
             amount = measure.amounts([row], above=above)
             if interval:
                 amount = amount.replace(figures.format_number(mean.value), number, 1) + interval
-            # Too few runs for an interval.
+            # With too few runs for a confidence interval, mark the mean as approximate.
             amount = f"about {amount}" if mean.has_too_few_runs else amount
             omission = describe_omission(measure, row)
             subject = f"{name} of all deliveries" if name in PERCENTILES else f"the mean of {name}"
@@ -106,13 +107,13 @@ def list_time_warnings(rows: Sequence[Row], shown: Iterable[Figure]) -> Iterator
             "times are lower bounds, because virtual time ignores the links' rates; "
             + omitted_delay.describe_remedy()
         )
-    late = {
+    poll_intervals_s = {
         row["protocol"]: row["ask_s"]
         for row in rows
         if row.get("late_by_polling", {}).keys()
         & {*metrics, *(bound["metric"] for bound in row.get("bounds", ()))}
     }
-    for name, ask_s in late.items():
+    for name, ask_s in poll_intervals_s.items():
         yield (
             f"the times of {name} are overestimated by up to ask_s = {ask_s:g} s, because its "
             f"hosts are polled; {polling.REMEDY}"
@@ -120,8 +121,8 @@ def list_time_warnings(rows: Sequence[Row], shown: Iterable[Figure]) -> Iterator
 
 
 def explain_busiest_router(rows: Sequence[Row]) -> list[str]:
-    """Returns a note that says why the busiest router's load is shown, and names that router; none
-    if it is not shown."""
+    """Returns a note that says why the busiest router's load is shown, and names that router.
+    The list is empty if that load is not shown."""
     if not (needs_busiest_router(rows) and choose_busiest_load(rows)):
         return []
     device = figures.name_busiest_device(rows)  # "router" or "switch"
@@ -130,6 +131,7 @@ def explain_busiest_router(rows: Sequence[Row]) -> list[str]:
         reason += " in some cells"
     if choose_load_between_groups(rows):
         reason += ", so the load is counted between the top-level groups"
+    # These routers carried significantly more packets than the core that the testbed chose.
     if busier := [*dict.fromkeys(filter(None, map(get_busier_router, rows)))]:
         cause, affected_rows = "the chosen core may be wrong", rows
         avoiding = sorted({row["protocol"] for row in rows if get_busier_router(row)})

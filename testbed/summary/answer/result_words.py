@@ -7,8 +7,8 @@ runs succeeded completely.
 
 `shown.topic` says what the runs measure: a `SINGLE_MULTICAST`, a `STREAM` of multicasts, the
 agreement of `REPLICATED_DATA`, `FAILURE_DETECTION`, or data corruption (`BIT_FLIPS`). Its `whole`
-and `part` are the phrases for complete and partial success. Its `best` value is None if it is a
-load.
+and `part` are the phrases for complete and partial success. Its `best` is the ideal value of its
+metric, or None if the runs measure only network load.
 
 A *conviction* is a failure detector's report that a host has failed, and `MISTAKES` measures the
 false ones. A multicast *died out* if it stopped spreading before it reached all hosts.
@@ -59,7 +59,7 @@ def describe_result(
 
 
 def states_size(row: Row, shown: SummaryFigures) -> bool:
-    """Returns whether the sentence on a row's result has the number of hosts."""
+    """Returns whether the sentence on a row's result states the number of hosts."""
     if cell_row.is_detector(row):
         return False
     counts_hosts = shown.topic in (
@@ -70,9 +70,11 @@ def states_size(row: Row, shown: SummaryFigures) -> bool:
 
 
 def has_cause(row: Row, shown: SummaryFigures, among: Sequence[Row]) -> bool:
-    """Returns whether the way in which a row's runs ended can explain its misses. It never explains
-    bit flips, nor outdated replicas in runs that missed no delivery. `among` is the whole table."""
+    """Returns whether the way in which a row's runs ended can explain why they failed. That never
+    explains corrupted data, nor outdated replicas in runs that missed no delivery. `among` has all
+    rows of the table."""
     if shown.topic is figures.FAILURE_DETECTION:
+        # This field counts the runs that ended before all expected failure reports were made.
         return bool(row.get("runs_with_reports_due"))
     if shown.topic is figures.REPLICATED_DATA:
         died_out = max(0, _get_mean("died_out", row))
@@ -104,8 +106,8 @@ def explain_misses(row: Row, shown: SummaryFigures, among: Sequence[Row]) -> str
     if count := figures.count_stopped_runs(row, among):
         which = _describe_run_count(count, runs)
         limit = "duration_s" if row.get("duration_s") else "horizon_rounds"
-        if idle := row.get("stalled_rounds"):
-            silence = f"no host sent another payload in the last {idle:,} rounds of {which}"
+        if idle_rounds := row.get("stalled_rounds"):
+            silence = f"no host sent another payload in the last {idle_rounds:,} rounds of {which}"
             causes.append(f"{silence} (stopped after {describe_horizons([row])})")
         else:
             causes.append(f"{which} ended at {limit}, after {describe_horizons([row])}")
@@ -202,9 +204,9 @@ def describe_achievement(row: Row, shown: SummaryFigures) -> str:
     """Returns what a row achieved, and at how many hosts: `reached all 64 hosts`."""
     topic, nodes = shown.topic, row["nodes"]
     assert topic is not None
-    is_whole = shown.is_complete_success(row)
-    if is_whole or topic is figures.SINGLE_MULTICAST:
-        lost = ("dead", "cut_off") if is_whole else ("dead", "cut_off", "missed")
+    is_complete = shown.is_complete_success(row)
+    if is_complete or topic is figures.SINGLE_MULTICAST:
+        lost = ("dead", "cut_off") if is_complete else ("dead", "cut_off", "missed")
         # Remove the floating-point error of the subtraction, so that the count is rounded as in the
         # table.
         count = round(nodes - sum(figures.count_hosts(state, row) for state in lost), 9)
@@ -212,7 +214,7 @@ def describe_achievement(row: Row, shown: SummaryFigures) -> str:
         varies = figures.host_counts_vary(lost, [row])
         if varies:
             hosts += " on average"
-        if is_whole:
+        if is_complete:
             hosts += f" (all that were {_describe_remaining(row)})"
         # List the dead and disconnected hosts separately, or they would seem to be missed.
         elif figures.count_removed_hosts(row):
@@ -253,8 +255,8 @@ def format_percent(fraction: float) -> str:
 
 
 def _describe_remaining(row: Row, *, with_cut_off: bool = False) -> str:
-    """Returns the state of the hosts that count, such as `up and connected`. A host that drops
-    packets is up, but does not count."""
+    """Describes the hosts that the success rate includes, as in `up and connected`. A host that
+    drops packets is up, but is not included."""
     states = {"dropping": "forwarding"} | ({} if with_cut_off else {"cut_off": "connected"})
     return join_or_count(
         ["up", *(word for s, word in states.items() if figures.count_hosts(s, row))]
@@ -287,6 +289,7 @@ def _describe_costs(row: Row, measures: Sequence[Measure]) -> str:
     """Returns a clause on the row's costs, such as `, using 5 messages per host and 17 packets per
     round through the core`. If all counts ended at the same point, that is said once."""
     costs = [each for kind in (MISTAKES, COST, LOAD) for each in measures if each.kind == kind]
+    # `obstacle` gives the reason why a row has no mean, and `counted` says when a count ended.
     stated = [
         each
         for each in costs
@@ -331,6 +334,8 @@ def _describe_detections(row: Row) -> Iterator[str]:
 
 
 def _describe_pauses(row: Row) -> Iterator[str]:
+    # These are the number of reports that a paused host has failed, and the fraction of the running
+    # hosts that made such a report.
     convictions, noticed = _get_mean("pause_convictions", row), _get_mean("pause_noticed", row)
     if noticed > 0:
         if noticed < 1:

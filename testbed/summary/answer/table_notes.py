@@ -3,15 +3,13 @@
 A *row* has the summary statistics of one cell, and the `stated` rows are those that the text
 mentions. A *measure* is a metric that has a column. `lines` are comparisons between cells, with one
 *effect* (a change) per measure. An effect's `shape` describes its trend, such as a growth rate or a
-peak, or says why nothing was tested. A cost is *partial* if the protocol was still sending when the
-count ended. `make_detail` makes a note that appears as a footnote of the given columns, or else
-only with `--details`.
+peak, or says why nothing was tested. A cost (a count of messages or bytes) is *partial* if the
+protocol was still sending when the count ended. `make_detail` makes a note that appears as a
+footnote of the given columns, or else only with `--details`.
 
 A table's `failed` cells missed hosts, and `swept` lists the settings that a sweep varied.
-`table.shown` has its main metrics, and their `topic` says what the runs measure. For example,
-A topic without a `best` value is a load.
-`shown.is_complete_success(row)` says whether the success rate, such as the fraction of hosts
-reached, is 100%.
+`table.shown` has its main metrics, and their `topic` says what the runs measure, such as the
+delivery of one multicast. If the topic has no ideal (`best`) value, they measure only network load.
 
 A `Mismatch` is a reason why means are not comparable. `UNEQUAL_AVERAGING_PERIODS` means that loads
 were averaged over different periods, and `SLOW_TIMER_BIAS` that a protocol's slow timer makes a
@@ -58,7 +56,7 @@ def describe_limits(table: Table, stated: Sequence[Row]) -> list[Note]:
 def list_footnotes(
     table: Table, lines: Sequence[CellComparison], stated: Sequence[Row]
 ) -> Iterator[Note]:
-    """Yields the footnotes of a table: why hosts were missed, what limits the figures of the
+    """Yields the footnotes of a table: why hosts were missed, the caveats on the values of the
     `stated` rows, and why a column has no ratio."""
     rows, shown = table.rows, table.shown
     explained = [cell.row for cell in table.failed if result_words.has_cause(cell.row, shown, rows)]
@@ -86,6 +84,7 @@ def list_caveats(
     """Yields the caveats on some comparisons, and on the `stated` rows. The prose summary and the
     terminal output both call it, each with the comparisons that it shows."""
     effects = [effect for line in lines for effect in line.effects]
+    # This metric counts messages only until the last delivery, so state the totals as well.
     if any(each.measure.figure.metric == "traffic_to_last" for each in effects):
         yield from map(make_detail, _describe_totals(table))
     yield from map(Note, metric_lines.describe_missing(table.rows, table.measures))
@@ -195,24 +194,24 @@ def _explain_missing_tests(lines: Sequence[CellComparison]) -> Iterator[str]:
         stopped, sending = _name_total_and_partial_counts(mixed)
         ends = f"{stopped} had stopped sending when counting ended, but {sending} had not"
         yield f"{contrasts.NOT_COMPARABLE}: {ends}"
-    found = {
+    mismatches = {
         each for measure, compared_rows in rows for each in measure.find_mismatches(compared_rows)
     }
-    if Mismatch.UNEQUAL_ROUND_LENGTHS in found:
+    if Mismatch.UNEQUAL_ROUND_LENGTHS in mismatches:
         yield f"{contrasts.NOT_COMPARABLE}: the figures depend on round lengths, which differ"
-    found -= {
+    mismatches -= {
         Mismatch.UNEQUAL_AVERAGING_PERIODS,
         Mismatch.TOTAL_AND_PARTIAL_COST,
         Mismatch.UNEQUAL_ROUND_LENGTHS,
     }
-    # These have remarks of their own.
-    found -= {Mismatch.UNEQUAL_FAULT_EFFECTS, Mismatch.SLOW_TIMER_BIAS}
-    yield from (f"{contrasts.NOT_COMPARABLE}: {each}" for each in Mismatch if each in found)
+    # Other notes explain these two mismatches.
+    mismatches -= {Mismatch.UNEQUAL_FAULT_EFFECTS, Mismatch.SLOW_TIMER_BIAS}
+    yield from (f"{contrasts.NOT_COMPARABLE}: {each}" for each in Mismatch if each in mismatches)
 
 
 def _explain_missing_ratios(lines: Sequence[CellComparison]) -> Iterator[Note]:
     """Yields a footnote for each column whose means are not comparable. Unequal faults concern all
-    columns, and have a line of their own."""
+    columns, so `list_caveats` reports them separately."""
     for line in lines:
         for measure in (
             each.measure for each in line.effects if each.shape == contrasts.NOT_COMPARABLE

@@ -1,7 +1,8 @@
-"""Writes the lines that name a congested link between routers.
+"""Writes the lines of a result's summary that report congestion on a link between routers.
 
-`evaluation.rows.overloads` does not find every kind of congestion, so no line says that there was
-none. An overload that ends within one round is a burst that the queue absorbs, and gets no line.
+`evaluation.rows.overloads` does not detect every kind of congestion, so the summary never states
+that there was none. An overload that ends within one round is a burst that the queue absorbs, and
+is not reported.
 """
 
 from collections.abc import Iterator, Sequence
@@ -23,7 +24,8 @@ def describe_runs(tables: Sequence[RunTables]) -> list[str]:
 
 
 def describe_early_counts(tables: RunTables) -> Iterator[str]:
-    """Yields a line if routers have counted packets that a queue before them still held."""
+    """Yields a warning if routers counted packets too early, while these were still waiting in an
+    upstream queue. The reported load is then the offered load, and not the carried load."""
     cells = backlog.find_early_counting_cells(tables)
     if not cells:
         return

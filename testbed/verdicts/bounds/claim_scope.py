@@ -34,7 +34,9 @@ _CONNECTED_HOST_METRICS = (
     *(*_LIVE_HOST_METRICS, *_REACHED_HOST_METRICS, "sends_to_last_infection"),
     *("hosts_missed", "died_out", "atomicity", "final_delivery_ratio", "maelstrom_valid"),
 )
-"""Like the times to reach hosts, these metrics ignore a host that has no path from the source."""
+"""The metrics that ignore a host that has no path from the source. `residue` is the fraction of
+hosts missed, and `traffic_to_last` counts messages until the last delivery. `atomicity` and
+`maelstrom_valid` check that all hosts agree on what was delivered."""
 
 
 def describe_scope(bound: Bound, tables: RunTables, index: int) -> dict[str, Any]:
@@ -78,7 +80,7 @@ def _describe_window(metric: str, tables: RunTables, runs: pd.DataFrame, cell: C
         return DURING_SPREAD if cell.run.kind == "dissemination" else ""
     if metric == "traffic_to_last":
         return cost_period.format_count_note(cost_period.LAST_DELIVERY)
-    if display(metric).cost:
+    if display(metric).cost:  # a count of messages or bytes
         return cost_period.format_count_note(cost_period.find_count_end(tables, runs, cell))
     return ""
 
@@ -115,9 +117,10 @@ def _describe_hosts(bound: Bound, runs: pd.DataFrame) -> str:
 
 
 def _depends_on_round_length(metric: str, runs: pd.DataFrame, cell: Conditions) -> bool:
-    """Whether the metric's value depends on the length of a round. Rates per second do, and so do
-    seconds unless the protocol forwards messages without waiting for a round. Times and counts in
-    rounds do if hops take time. Always False for an external program."""
+    """Whether the metric's value depends on the length of a round. A rate per second always
+    depends on it. A time in seconds does, unless the protocol forwards messages without waiting for
+    a round. Other metrics, except fractions, depend on it if links or nodes delay messages. Always
+    False for an external program."""
     if cell.is_program or not cell.rounds_s:
         return False
     if "second" in metrics.load(metric).UNIT:

@@ -1,11 +1,11 @@
 """Chooses the runs for the tests that need a fixed sample: the binomial, Student's and Welch's.
 
-Such a test is repeated at `LOOKS` numbers of runs, its *looks*, which are fixed before the first
-run. Each look gets an equal part of the error rate (Bonferroni), and the first one that decides
-stands. So a verdict does not depend on the runs that were added for other claims.
+Such a test is repeated at up to `LOOKS` sample sizes, which are fixed before the first run. Each
+repetition is a *look* (an interim analysis), and gets an equal part of the error rate (Bonferroni).
+The first conclusive look gives the verdict, so runs added for other claims do not affect it.
 
-A cell's `first_looks` names the claims that are tested in this way. Any other claim has one look
-with the whole error rate, at the runs that were planned.
+A cell's `first_looks` lists the claims that are tested in this way, each with its first sample
+size. Any other claim (a `Bound`) is tested once, on the planned runs, with the whole error rate.
 """
 
 from collections.abc import Mapping
@@ -24,7 +24,7 @@ class Look(NamedTuple):
 
     runs: int
     omitted_runs: int = 0
-    """The number of the cell's later runs."""
+    """The number of the cell's later runs, which this test does not use."""
     alpha: float = ALPHA
     next_runs: int = 0
     """The `runs` of the following look; 0 if there is none."""
@@ -62,8 +62,8 @@ def list_looks(tables: RunTables, cell: int, bound: Bound | None) -> list[Look]:
 
 
 def select_first_runs(tables: RunTables, counts: Mapping[int, int]) -> RunTables:
-    """Returns the tables of the cells in `counts`, with so many runs of each. The metrics of these
-    runs are not computed again."""
+    """Returns the tables of the first `counts[cell]` runs of each cell in `counts`. The metrics of
+    these runs are not computed again."""
     selected = planned_runs.select_first_runs(
         derived_tables.select_cells(tables, {*counts}), counts
     )
@@ -72,12 +72,13 @@ def select_first_runs(tables: RunTables, counts: Mapping[int, int]) -> RunTables
 
 
 def select_row(row: Mapping[str, Any], look: Look) -> Mapping[str, Any]:
-    """Returns a row of the results table as it is at a look. Only claims on means need that, so
-    for any other claim it may be the row of all runs."""
-    if not (first := row.get("first_runs", {}).get(str(look.runs))):
+    """Returns a row of the results table as computed from only the runs of a look. Such rows are
+    stored only for claims on means; otherwise it returns the row of all runs."""
+    # "first_runs" has, by sample size, the fields that are missing or different with fewer runs.
+    if not (difference := row.get("first_runs", {}).get(str(look.runs))):
         return row
-    kept = {name: row[name] for name in row if name not in first["missing"]}
-    return {**kept, **first["changed"]}
+    kept = {name: row[name] for name in row if name not in difference["missing"]}
+    return {**kept, **difference["changed"]}
 
 
 def describe_sample(runs: int, omitted_runs: int, *, is_exhausted: bool) -> list[str]:
