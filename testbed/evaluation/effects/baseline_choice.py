@@ -20,8 +20,9 @@ def find_pairs(
     Among protocols, the baseline is the one that a user's claim names, or else the one with the
     most cells. A tie goes to the one with the fewest table columns that cannot be tested, which
     `lacks` counts for a cell."""
-    # The axes (varied settings) that are compared in pairs instead of as a series: non-numeric
-    # settings, and those of a random search. Several series of such an axis start at the same cell.
+    # An axis is a varied setting, and `grid.series` yields the lists of cells to compare along it.
+    # Only non-numeric axes and those of a random search have a baseline. In a random search, the
+    # lowest value is paired with each other one, so several of these lists begin with one cell.
     pairwise_axes = (
         axis
         for axis in grid.axes
@@ -71,9 +72,9 @@ def find_baselines(
         candidates = [each for each in candidates if each.row["protocol"] == cell.row["protocol"]]
     options = {*cell.row.get("options", ()), *row_settings.COMMON_OPTIONS}
     named_keys = {key.rpartition(".")[2] if key.startswith("protocol.") else key for key in named}
-    # A size, network, fault or label is a compound setting: it implies other settings, and the
-    # table may list the difference under one of their names. So for each compound setting in
-    # `named`, the two cells may differ in one more setting.
+    # A size, network, fault or label (the name that a script gave its runs) is a compound setting:
+    # it implies other settings, and the table may list the difference under one of their names. So
+    # for each compound setting in `named`, the two cells may differ in one more setting.
     compound_keys = named_keys - {BY_PROTOCOL, "loss_ratio", *options}
     loss = set() if "label" in named_keys else {"loss_ratio"}
     conditions = {*grid.axes, *loss}

@@ -5,6 +5,9 @@ A threshold, or *bound*, is a numeric limit that the user claims for a metric. E
 verdicts on them in its field `bounds`. A `Figure` is a metric with its heading and unit. The
 argument `shown` holds the table's main figures, and its `topic` says what the runs measure: a
 `SINGLE_MULTICAST`, `FAILURE_DETECTION`, and so on.
+
+The load *between groups* is the traffic between the largest divisions of a network, such as its
+regions. It takes the place of the core load in a network without a core.
 """
 
 import math
@@ -84,13 +87,13 @@ def list_bound_figures(rows: Sequence[Row]) -> list[Figure]:
 
 def choose_cheapest_cell(grid: Grid, shown: SummaryFigures) -> Cheapest | None:
     """Returns the cheapest cell that meets the thresholds; None if none can be named. Only cells
-    with the same size, loss, faults and thresholds compete. Of the groups of such cells that have a
+    with the same size, loss, faults and thresholds compete. Of the sets of such cells that have a
     winner, it takes the one with the largest size, and then with the highest loss."""
     tested = [cell for cell in grid.cells if cell.row.get("bounds")]
-    groups = group_by(tested, lambda cell: _make_group_key(cell.row))
-    groups.sort(key=lambda cells: (cells[0].row["nodes"], cells[0].row["loss_ratio"]))
+    competing_sets = group_by(tested, lambda cell: _make_group_key(cell.row))
+    competing_sets.sort(key=lambda cells: (cells[0].row["nodes"], cells[0].row["loss_ratio"]))
     faults_vary = len({cell.row.get("faults") for cell in tested}) > 1
-    for cells in reversed(groups):
+    for cells in reversed(competing_sets):
         rows_by_name = dict(zip(grid.names(cells), (cell.row for cell in cells), strict=True))
         if len(cells) == 1 or not any(map(keeps_bounds, rows_by_name.values())):
             continue

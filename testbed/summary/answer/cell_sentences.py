@@ -87,6 +87,7 @@ def prefix_conditions(
     table: Table, cells: Sequence[TableCell], text: str, needs_size: bool = True
 ) -> str:
     """Returns the text with the conditions of the cells before it."""
+    # `table.kind` is a label for saturated runs if a script saved several kinds of run; else "".
     parts = [table.kind, _describe_conditions(table, cells, needs_size), text]
     return ", ".join(filter(None, parts))
 

@@ -1,7 +1,9 @@
 """Writes the line that describes the network of a result. All figures come from the built network.
 
-It says on which side of the core links lose packets, since this explains the core load: a packet
-that is lost after the core has already been counted.
+It says whether packets are lost before or after they pass the core. This explains the core load,
+which includes the packets that are lost afterwards.
+
+A *group* is the set of hosts in one branch of the network, such as a region, a site or a subnet.
 
 A *radio field* is a wireless network without a core. Only its graph has `near`, the nodes within
 each node's range. In the manifest, a cell has the key "network" if its topology comes from a user's
