@@ -176,8 +176,9 @@ def _compare_cells(
 
 def _select_main_lines(lines: Sequence[CellComparison]) -> set[CellComparison]:
     """Selects among the comparisons of one protocol along one setting. It takes those in which the
-    other settings have typical values. For each significant rise or fall of a measure that these do
-    not show, it adds the comparison with the largest change."""
+    other settings are typical: the largest size, and the middle value of other numeric settings.
+    For each significant rise or fall of a measure that these do not show, it adds the comparison
+    with the largest change."""
     typical = [line for line in lines if line.is_typical]
     has_too_many = len(typical) > MAX_VALUES
     chosen = set() if has_too_many else {*typical}

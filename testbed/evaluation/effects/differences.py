@@ -5,10 +5,11 @@ The means are compared by Welch's t-test, with a family-wise error rate below 5%
 a column in the results table reuses that table's test, and the other metrics share the rest of the
 5% by Holm's procedure. Each interval has the level of its test, so it agrees with the verdict.
 
-In emulation, a router has one count for all concurrent runs. A difference of such single counts is
-shown, but not tested. Two other cases are not tested either: a total cost against a partial one (of
-a protocol that was still sending when the run ended), and times in seconds for which the testbed
-chose different round lengths.
+If the routers counted the packets of all runs of a cell together, as they may for an external
+program, the load is a single count without a variance. Its difference is shown, but not tested. Two
+other cases are not tested either: a total cost against a partial one (of a protocol that was still
+sending when the run ended), and times in seconds for which the testbed chose different round
+lengths.
 """
 
 import math

@@ -2,7 +2,8 @@
 
 A network from a plain Mininet script has no graph (`net.graph` is None). Its nodes, links and
 routes are read into a `Wiring` and converted, in the same way as `testbed run` reads a script.
-Links that are down count as faults, so they are not part of the description.
+Links that are down count as faults, so they are not part of the description. A host's *groups* are
+the nested sets of hosts to which it belongs, such as its subnet, site and region.
 
 A `Change` is something that the user did to the running network. Its `kind` names the equivalent
 fault, and is empty if there is none.

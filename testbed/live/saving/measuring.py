@@ -3,7 +3,8 @@
 It decides which time span of a run is stored, as which kind of run, and whether the run is void
 (invalid). In a saturated run, all hosts already have the rumor, and the core load is measured. A
 "dissemination" run is the spread of one rumor, and a "stream" run records failure detection. A
-run's `order` is the command that started it on the agents.
+run's `order` is the command that started it on the agents; `order.messages` is 0 if the run has no
+rumor, and only detects failures.
 
 The *monitor* collects the agents' events, and takes a `Sample` of the packet counters once per
 round. The *packet balance* checks that each datagram was received, or dropped for a known reason.
@@ -398,8 +399,9 @@ def _make_series(run: Run, samples: Sequence[Sample], start_ns: int) -> list[loa
 
 
 def _describe_overdue_rounds(runs: Sequence[Run], last: Sample) -> str:
-    """Returns a reason to void the runs, or "". Of the rounds that were due before the sample
-    `last`, at most 1% may have started both after that sample and too late."""
+    """Returns a reason to void the runs if too many packets were sent too late to be counted in
+    the sample `last`; otherwise "". The test uses the 99th percentile of the lateness of the rounds
+    that were due before that sample. A round that also started before it counts as on time."""
     records, *_ = collector.join_trace_chunks(piece for run in runs for piece in run.records)
     # A tick is the start of a host's round, and its `value` is its lateness in ns.
     due = records["time_ns"] - records["value"] <= last.time_ns

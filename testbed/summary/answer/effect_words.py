@@ -37,7 +37,7 @@ from testbed.summary.answer.result_words import join_clauses
 
 
 def describe_axes(tables: Sequence[Table]) -> str:
-    """Returns a title that names the varied settings: `the effects of the loss and the
+    """Returns a title that names the varied settings: `the effects of packet loss and the
     protocol`."""
     nouns = {"nodes": "network size", "loss_ratio": "packet loss", BY_PROTOCOL: "the protocol"}
     # `paired_settings` are those in which two compared cells differ, usually the protocol.
