@@ -97,8 +97,8 @@ class Cell:
     first_looks: tuple[tuple[str, int], ...] = ()
     """The user's claims that are tested repeatedly as runs are added (each test is a *look*), with
     the number of runs in each claim's first test. It is empty if the user has set the number of
-    runs. With saturated runs, the first test includes at least all runs that were planned, and
-    emulation and simulation plan different numbers. See `testbed.verdicts.bounds.looks`."""
+    runs. In a saturated cell, the number is only a minimum: the first test uses all planned runs if
+    there are more. See `testbed.verdicts.bounds.looks`."""
     label: str | float | None = None
     """The label that a script gave to these runs in `Gossip.save`."""
 

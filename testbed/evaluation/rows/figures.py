@@ -178,8 +178,9 @@ FALSE_RATE, BANDWIDTH = "false_conviction_rate", "sent_bytes_per_second"
 _TRAFFIC_TO_LAST = "traffic_to_last"
 """The traffic until the last delivery."""
 _IN_SECONDS = {"rounds_to_all": "seconds_to_all", "t_last": "seconds_to_last"}
-"""For each time in rounds, the same time in seconds. It is shown if rounds are no useful unit, for
-example because protocols forward messages at once. `t_last` is the time until the last delivery."""
+"""For each time in rounds, the same time in seconds. It is shown if rounds are not a useful unit,
+for example because protocols forward messages on receipt. `t_last` is the time until the last
+delivery."""
 
 
 _METRIC_NAMES = {"t_last": "rounds to last"}
@@ -226,7 +227,7 @@ class ResultKind:
     time_prefix: str = "in"
     """The words before the time of a single run."""
     _place: str = ""
-    """Where a load was counted: "between groups"."""
+    """The phrase that says where a load was counted, such as "over the busiest link"."""
 
 
 _CORRECT_DATA = "left the right data on {}"
@@ -388,8 +389,8 @@ def choose_bytes_figure(rows: Sequence[Row]) -> Figure:
 
 
 def _choose_load_topic(rows: Sequence[Row]) -> ResultKind | None:
-    """Returns a topic for the first load that all rows have: of the core, between groups, or of the
-    busiest link or router."""
+    """Returns a topic for the first load that all rows have: of the core, between the top-level
+    groups of hosts (such as regions), or of the busiest link or router."""
     single = all(row.get("core_routers", 1) == 1 for row in rows)
     places = {
         CORE_LOAD_METRIC: "through the core router"

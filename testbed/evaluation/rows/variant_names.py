@@ -68,8 +68,9 @@ def add_variant_column(
     settings differ from the others.
 
     A row is compared with all rows of all directories that have the same value in the column
-    `group_column`. `variant` is empty if there is only one. `omitted_settings` lists the settings
-    that the plot shows in another way, such as sizes, and that the names therefore omit.
+    `group_column`. `variant` is empty if these rows all belong to one variant. `omitted_settings`
+    lists the settings that the plot shows in another way, such as sizes, and that the names
+    therefore omit.
     """
     groups: dict[Any, list[_DirectoryCell]] = {}
     for directory, (one, frame) in enumerate(zip(tables, frames, strict=True)):

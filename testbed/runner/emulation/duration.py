@@ -64,8 +64,8 @@ def count_program_starts(experiment: Experiment, cell: Cell) -> int:
 
 
 def estimate_setup_s(cell: Cell) -> float:
-    """Estimates a cell's fraction of the seconds for building and removing its network. Most
-    networks are shared by two cells."""
+    """Estimates the seconds per cell for building and removing a network. Most networks are shared
+    by two cells."""
     return 0.2 + 0.002 * cell.nodes
 
 

@@ -2,9 +2,9 @@
 
 A *step* is one experiment, emulated or simulated. A *family* is a group of claims that share one
 error rate. A *look* is an interim analysis of a family, after which runs may be added. The keys of
-`plan.looks` are the families that have several. A step's `look` is the number of the analysis that
-needs it, from 0. Some claims also use *samples*, which are results of a round-based model instead
-of runs.
+`plan.looks` are the families that declare several looks. A step's `look` is the index of the
+analysis that needs it, from 0. Some claims also use *samples*, which are results of a round-based
+model instead of runs.
 
 The resume log records the finished steps, so that an interrupted validation can continue. A
 real-time run is *late* if the machine was too busy to keep its schedule.
@@ -280,7 +280,7 @@ class PlanExecutor:
             if step.experiment.name in experiment_names and not step.look
         ]
         for look, level in enumerate(self.plan.levels(family.name)[1:], 1):
-            # `rerun` has the experiments that need more runs, each with its largest size that does.
+            # `rerun` maps each experiment that needs more runs to the largest network size to run.
             # `resample` has the claims that need more samples of a model.
             if not (family.rerun or family.resample):
                 return
