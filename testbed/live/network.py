@@ -236,6 +236,7 @@ class Network(InstrumentedNetwork):
             self._live_state.origin = Origin(topology.name, saved)
             for override in topology.overrides:  # each says which impairment replaced another
                 notices.warn(f"{topology.name}: {override}")
+            # `shaped=False` builds the links without impairments, because `start` applies them.
             parameters, self._loss_to_add = {"shaped": False}, 0.0
         if os.geteuid() != 0:
             problem = (
@@ -256,7 +257,7 @@ class Network(InstrumentedNetwork):
             super().start()
             state.start()
             if self.graph is not None:
-                state.links.reshape_ports({})
+                state.links.reshape_ports({})  # applies the graph's impairments, unchanged
                 if state.links.clock == "skip":
                     self._forbid_commands(virtual_time.explain_other_traffic(self.graph))
             if self._loss_to_add:

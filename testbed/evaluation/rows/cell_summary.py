@@ -135,6 +135,7 @@ def _list_tested_counts(row: Row, tables: RunTables) -> list[int]:
 
 
 def _summarize_runs(tables: RunTables) -> list[Row]:
+    # A script may split one load measurement into several runs, which are merged into one row.
     per_run = run_values.merge_parts(tables, metrics.per_run(tables))
     per_batch = metrics.per_batch(tables)
     summaries = []

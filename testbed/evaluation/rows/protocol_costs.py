@@ -80,9 +80,10 @@ def select_comparable_streams(tables: Sequence[RunTables]) -> list[pd.DataFrame]
 
 
 def _count_control_datagrams(tables: RunTables) -> dict[str, pd.Series[float]]:
-    """Returns each run's control packets per multicast, between its first and last multicast.
+    """Returns each run's control packets per multicast.
 
-    The counts are NaN for external programs, because they write no trace.
+    `sending=True` limits a count to the time between the run's first and last multicast. The counts
+    are NaN for external programs, because they write no trace.
     """
     is_program = program_runs.is_program_run(tables)
     counts = {

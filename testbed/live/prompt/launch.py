@@ -36,6 +36,7 @@ def main(
                 f"{topology}: --set and --nodes do not apply to a Mininet script; put the "
                 "script's own arguments after `--`"
             )
+        # `shell=True` is for interactive prompts, where Ctrl-C must not shut down the namespaces.
         return lab.run(
             lambda: run_script.run(script, arguments, open_vswitch.start_if_needed), shell=True
         )

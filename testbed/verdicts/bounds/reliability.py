@@ -4,9 +4,9 @@ Numeric limits, comparisons and growth rates use the same checks. Each `Flaw` st
 of its bias. For example, a load that can only be too low still refutes an upper limit.
 
 A cell's runs are passed as a `ComparableRuns` (the runs of one protocol under one set of
-conditions). Its `blocks` are the reasons that rule out any verdict, such as too many void runs.
-A *batch* is a set of runs whose packets the routers counted together. A metric's `OF` is "batch" if
-its values come from those counts.
+conditions). Its `blocks` are the reasons that rule out any verdict, such as too many void runs, or
+fewer than `least` valid ones. A *batch* is a set of runs whose packets the routers counted
+together. A metric's `OF` is "batch" if its values come from those counts.
 """
 
 import math
