@@ -52,7 +52,8 @@ def make_view(x: Any, y: Any, hue: Any, col: Any, labels: Any, where: Any, **tex
         col or "",
         labels=_convert_labels({} if labels is None else labels),
         where=_convert_where(where or {}),
-        # Keep total and partial costs in one panel, because callers may index the returned axes.
+        # Callers may index the returned axes, so add no separate panel for the costs of protocols
+        # that were still sending when the count ended.
         _shares_cost_panel=True,
         **texts,
     )

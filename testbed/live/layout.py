@@ -35,7 +35,8 @@ class Layout(NamedTuple):
     """The subnet or link that each interface leads to, by router and interface name. None if the
     network was built from `graph`."""
     agent_graph: Graph | None = None
-    """The graph that defines the agents' node numbers, subnets and groups, if it is not `graph`."""
+    """The graph that defines the agents' node numbers, subnets and groups (the hosts of each branch
+    of the network). None if `graph` defines them."""
     subnet_by_address: dict[str, str] | None = None
     """Maps each host's IP address to its subnet. None if the network was built from `graph`."""
 

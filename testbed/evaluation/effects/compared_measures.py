@@ -80,7 +80,8 @@ class Measure:
     """The measure's name in a sentence, such as "the cost"."""
     shown: SummaryFigures
     place: load_metric.Place = load_metric.CORE
-    """Where a load is counted."""
+    """Where a load is counted, such as at the core. In a network without a core, it is counted
+    between the network's branches (`BETWEEN_GROUPS`)."""
     alpha: float = FIRST_ALPHA
     hosts: str = ALL_HOSTS
     """For a time to reach all hosts, the noun for the hosts that count, such as "live hosts"."""

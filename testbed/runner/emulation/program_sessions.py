@@ -194,8 +194,8 @@ class ProgramSessions:
         return True
 
     def _forget_session(self) -> None:
-        """Discards the runs and the diagnosis of a failed session, and its idle measurement (run
-        0)."""
+        """Discards the runs and the diagnosis of a failed session, including run 0, which
+        measures the traffic that the program sends while idle."""
         tables = self._tables
         tables.drop({0, *(each.order.run for each in tables.replicates)})
         tables.pending.events.clear()

@@ -116,8 +116,9 @@ class VirtualTimeRun:
             due_ns = min(self._find_next_fault_ns(), self._meter.due_ns)
             awaited = self._find_awaited_nodes(goal)
             # `before` stops ahead of the events at the target time, so that the fault or reading
-            # comes first. `continues` keeps the previous command's limit on packets in flight.
-            # `pauses` also stops at each new infection, which may trigger a fault.
+            # comes first. A skip ends early if too many packets are in flight, and `continues`
+            # reuses the previous skip's limit on them. `pauses` also stops at each new infection,
+            # which may trigger a fault.
             skip = Skip(
                 int(min(due_ns, until_ns)),
                 before=due_ns <= until_ns,
