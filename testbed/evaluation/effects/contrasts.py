@@ -90,7 +90,7 @@ class MeasureEffect:
         if self.result == UNTESTED or math.isnan(self.ratio) or self.measure.kind == COVERAGE:
             return math.nan, math.nan
         ends = [self.measure.figure.mean(self.cells[at].row).estimate for at in (0, -1)]
-        if not all(math.isfinite(each.se) for each in ends):  # all runs were counted together
+        if not all(math.isfinite(each.se) for each in ends):  # no standard error is known
             return math.nan, math.nan
         low, high = estimates.combine([-1.0, 1.0], ends).interval(self.level)
         means, variances = [self.values[0], self.values[-1]], [each.se**2 for each in ends]

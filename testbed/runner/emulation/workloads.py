@@ -286,7 +286,8 @@ class Workloads:
         if not uses_skip_clock(cell):
             round_s = self._load_controller.choose_round_s(cell)
         concurrent_runs = compute_concurrency(cell, round_s)
-        # In real time, the caller has already split the cell and set `repeats`.
+        # In real time, `Retries` has already divided the cell into parts with fewer runs, and
+        # `cell` is one of these parts.
         total_runs, periods = saturation.plan_runs(
             cell, concurrent_runs, in_real_time=not uses_skip_clock(cell), round_s=round_s
         )

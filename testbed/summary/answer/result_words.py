@@ -274,7 +274,7 @@ def _describe_time(row: Row, shown: SummaryFigures) -> str:
 
 
 def format_with_interval(mean: figures.Mean) -> tuple[str, str]:
-    """Returns a mean and its interval as texts: `4.5` and ` (95% interval 4.1 to 4.9)`. The second
+    """Returns a mean and its interval as texts: `4.5` and ` (95% CI 4.1 to 4.9)`. The second
     is "" for a single run, or if the ends look equal. If Student's interval reaches below 0,
     returns `about 4.5` and ""."""
     if mean.has_too_few_runs:

@@ -146,7 +146,9 @@ def get_allowed_range(bound: Bound) -> Interval:
 def explain_missing_mean(
     finding: Finding, bound: Bound, tables: RunTables
 ) -> tuple[Finding, Change | None]:
-    """Returns the finding on a metric that no run has, and a claim to test instead, or None."""
+    """Returns the finding on a metric that no run has, and a claim to test instead, or None. Only
+    networks without a core have the `between_groups` metrics, which count the traffic between the
+    hosts of different routers."""
     has_core = len(tables.batches) and not between_groups.lacks_core(tables)
     if has_core and bound.metric.startswith("between_groups"):
         reason = (
