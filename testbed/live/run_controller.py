@@ -149,6 +149,7 @@ class RunController:
         graph = self.describe_network().graph
         if not self.monitor.session.run_counters:
             return 1
+        # `datagram_cost` is roughly the factor by which a shaper raises the CPU time per datagram.
         cost = max((shaper.datagram_cost for shaper in self.links.list_shapers()), default=1)
         return pace.choose_concurrency(self.order, graph, cost)
 

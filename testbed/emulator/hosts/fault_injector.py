@@ -243,6 +243,7 @@ class FaultInjector:
         self._executed.append((began_ns, row))
         if self.start_ns and not self.lateness_error:  # steps before the start are never late
             what = f"step {step.do} of fault {step.fault}"
+            # `at=""` omits "at p99" from the message, because this delay is not a percentile.
             self.lateness_error = health.describe_if_late(
                 what, self.seconds() - step.at_s, self._lateness_scale_s, at=""
             )

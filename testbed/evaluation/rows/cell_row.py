@@ -132,7 +132,8 @@ class Row(TypedDict, total=False):
     busiest_is_switch: bool
     """Whether `busiest_router` is in fact a switch."""
     busier_than_core: str
-    """The router or ring that carried clearly more packets than an automatically chosen core."""
+    """The name of a router, or of a group of routers such as a backbone ring, that carried clearly
+    more packets than an automatically chosen core."""
     crossings_are_core_load: bool
     """Whether the core's counters match the packets that hosts sent to other subnets."""
 

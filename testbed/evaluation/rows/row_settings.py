@@ -135,6 +135,7 @@ def _find_implied_settings(
         *COMMON_OPTIONS,
         *(n for row in rows for n in row.get("options") or ()),
     }
+    # "grouping" is the topology's rule for grouping hosts into a hierarchy.
     parameters = {"grouping", *(name for row in rows for name in row.get("parameters", ()))}
     explicit_names = {*IN_COLUMNS, *(key.rpartition(".")[2] for key in swept)}
     return {

@@ -52,6 +52,8 @@ def find_flaws(bound: Bound, cell: ComparableRuns, tables: RunTables) -> Iterato
     """Yields the reasons why a cell's measurement is unreliable, the most serious first."""
     index = int(cell.rows["cell"].iloc[0])
     conditions = cell_conditions.read_conditions(tables)[index]
+    # `list_payload_blocks` rules out a verdict if the protocol reports deliveries without ever
+    # sending the source's payload.
     for reason in (*list_payload_blocks([tables], cell.protocol), *cell.blocks(least=1)):
         yield Flaw(reason, Bias.UNKNOWN, remedies.suggest_virtual_time(conditions, cell.rows))
     if (bound.applies_to_mean or not has_numeric_limit(bound)) and not cell.blocks(least=1):
