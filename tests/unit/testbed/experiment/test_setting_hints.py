@@ -92,7 +92,7 @@ def test_a_time_to_live_leads_to_the_stopping_rules(key):
     ("guess", "right"),
     [
         ("time_to_95", "p95 or seconds_to_p95"),
-        ("p99_latency", "p99 or seconds_to_p99"),
+        ("time_p99", "p99 or seconds_to_p99"),
         ("time_to_all", "seconds_to_all"),
         ("trafic", "traffic"),
     ],

@@ -20,7 +20,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import general
 from testbed.reports.plots.standard import core_traffic
 from testbed.reports.terminal import text_tables
-from testbed.summary.answer import headline
+from testbed.summary.answer import group_comparison, headline
 from tests import synthetic
 from tests.unit.testbed.summary.answer.test_headline import with_remarks
 
@@ -100,7 +100,7 @@ def test_a_load_that_is_not_measurable_has_a_remedy_and_no_number(idle, tails, c
 
 def test_compare_says_once_for_each_side_that_a_load_is_not_measurable() -> None:
     groups = (Group(name, counted([100] * 5, [386] * 3)) for name in "AB")
-    found = differences.compare(*groups, ["rounds_to_all", LOAD])
+    found = group_comparison.describe_groups(differences.compare(*groups, ["rounds_to_all", LOAD]))
     assert found.headline.count("not measurable") == 2
     assert "not measurable" not in " ".join(text_tables.list_comparison_notes(found))
 
