@@ -62,8 +62,6 @@ class Push(Protocol):
         id, store_action = self.new_id()
         return [*self.rumours.begin(id, payload), store_action]
 
-    # In a run that measures the load, the driver calls this method to give every node the same
-    # rumor at the start.
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
         return self.rumours.begin(id, payload)
 

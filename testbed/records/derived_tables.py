@@ -33,7 +33,7 @@ def select_cells(tables: RunTables, cells: set[int]) -> RunTables:
 def list_cells(manifest: Mapping[str, Any]) -> list[dict[str, Any]]:
     """Returns the stored cells of a run. The manifests of validations and sweeps have none."""
     experiment = manifest.get("experiment")
-    return [*experiment["cells"]] if isinstance(experiment, Mapping) else []
+    return [*experiment.get("cells", ())] if isinstance(experiment, Mapping) else []
 
 
 def _replace_cells(tables: RunTables, cells: Sequence[dict[str, Any]]) -> RunTables:
