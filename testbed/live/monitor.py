@@ -46,7 +46,7 @@ from testbed.live import interrupts
 from testbed.live.changes import Change, ChangeListener
 from testbed.live.impairments import Direction
 from testbed.live.saving.description import Description
-from testbed.live.saving.measurement import Load
+from testbed.live.saving.load import Load
 from testbed.live.saving.recorded_faults import convert_to_faults
 from testbed.live.saving.recorder import Recorder, Recording
 from testbed.live.session import LiveSession

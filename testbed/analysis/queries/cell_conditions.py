@@ -75,7 +75,10 @@ def _add_link_use(cell: Conditions, tables: RunTables, index: int) -> Conditions
             return cell
     except GraphError:  # the cell's topology is not installed on this machine
         return cell
-    return replace(cell, link_use=measure_link_use(tables, index, cell.graph))
+    return replace(
+        cell,
+        link_use=measure_link_use(tables, index, cell.graph, in_virtual_time=cell.skips_idle_time),
+    )
 
 
 def _collect_round_lengths(tables: RunTables) -> dict[int, tuple[float, ...]]:

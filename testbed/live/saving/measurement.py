@@ -1,37 +1,18 @@
 """The data of one run of live gossip, from which `writer` creates the rows of a result's tables."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
 
 from testbed.experiment.plan.orders import StartCommand
 from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.settings import RunSettings
 from testbed.live.saving.description import Description
+from testbed.live.saving.load import Load
 from testbed.live.saving.loss_periods import LossPeriod
 from testbed.live.saving.recorded_faults import RecordedFaults
 from testbed.live.saving.recorder import Recording
-from testbed.records import collector, load_series, loads
+from testbed.records import collector, load_series
 from testbed.records.fidelity.expected_lateness import Window
-from testbed.records.fidelity.packet_counts import Count
-
-
-class Load(NamedTuple):
-    """The kernel's cumulative packet counts at one moment."""
-
-    core: Sequence[Count]
-    """The counts whose sum is the core's load."""
-    sum_amounts: Callable[[], loads.TrafficCounts]
-    """Computes `amounts` on demand, because most callers need only the core's counts."""
-
-    @property
-    def amounts(self) -> loads.TrafficCounts:
-        """The packets and bytes of each router and link."""
-        return self.sum_amounts()
-
-    @property
-    def core_packets(self) -> int:
-        return sum(count.packets for count in self.core)
 
 
 @dataclass(frozen=True)

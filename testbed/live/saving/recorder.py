@@ -14,7 +14,7 @@ lazy import numpy as np
 lazy from numpy.typing import NDArray
 
 lazy from testbed.live.changes import Change
-lazy from testbed.live.saving.measurement import Load
+lazy from testbed.live.saving.load import Load
 lazy from testbed.records.load_series import MAX_INTERVALS
 lazy from topologies.graph import Graph
 lazy from topologies.model.link_levels import group_routers_by_level

@@ -213,7 +213,9 @@ def _may_fill_link(tables: RunTables, cell: ComparableRuns, *, is_rate: bool) ->
         burst_s = 2 * (use.busy_ratio * round_s + conditions.longest_delay_ms / 1000 + _BURST_S)
         in_bursts = None
         if use.may_overflow and burst_s < round_s:
-            in_bursts = link_utilization.measure_link_use(tables, index, conditions.graph, burst_s)
+            in_bursts = link_utilization.measure_link_use(
+                tables, index, conditions.graph, burst_s, in_virtual_time=conditions.skips_idle_time
+            )
         if (in_bursts or use).may_overflow:
             return True
         if is_rate or use.busy_ratio < 1:

@@ -41,7 +41,7 @@ class LinkUse:
 
 
 def measure_link_use(
-    tables: RunTables, cell: int, graph: Graph, period_s: float = 0
+    tables: RunTables, cell: int, graph: Graph, period_s: float = 0, *, in_virtual_time: bool
 ) -> LinkUse | None:
     """Returns how close a cell's runs came to the limits of its links; None if the cell has no
     recorded sends, or no rounds. `period_s` replaces the round as the measurement window."""
@@ -56,7 +56,7 @@ def measure_link_use(
         return None
     may_share_links = tables.evidence == "emulated"
     if "script" in tables.manifest:  # in virtual time, all gossips of a script start at time 0
-        may_share_links = tables.manifest["experiment"]["cells"][cell]["run"].get("clock") != "skip"
+        may_share_links = not in_virtual_time
     start_ns = (
         look_up_runs(get_run_column(tables, "start_ns"), sends["run"]) if may_share_links else None
     )

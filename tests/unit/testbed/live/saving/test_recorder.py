@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from testbed.live.saving.change_names import describe_impairment_change
-from testbed.live.saving.measurement import Load
+from testbed.live.saving.load import Load
 from testbed.live.saving.recorder import Recorder
 from testbed.records.fidelity.packet_counts import Count
 from topologies import catalog
