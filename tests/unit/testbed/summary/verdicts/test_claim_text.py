@@ -115,7 +115,7 @@ ERRORS = {
     "traffic <= most_sends": "neither a number nor a protocol",
     "traffic <= rounds_to_all(push)": "the same metric in other cells",
     "traffic() <= 5": "write cells",
-    "p95 <= 5 in 90% of the runs": "for the mean of all runs",
+    "p95 <= 5 in 90% of the runs": "takes only a limit or a comparison",
     "traffic <= __import__('os').getpid()": "neither a number nor a protocol",
 }
 
