@@ -26,7 +26,7 @@ class StorageError(ValueError):
 
 
 class Line(NamedTuple):
-    """One line of a storage file. `damage` says what is wrong with it, and is "" if it is
+    """One line of a storage file. `damage` describes the line's defect, and is "" if the line is
     intact."""
 
     offset: int

@@ -384,7 +384,7 @@ def _assess_replays(part: str, every_arm: Sequence[ComparableRuns]) -> Finding:
 
 
 def _assess_records(tables: Sequence[RunTables]) -> Finding | None:
-    """Compares the runs of `VIRTUAL_TIME_TWIN_EXPERIMENT` on hosts with the simulated runs of the
+    """Compares the emulated runs of `VIRTUAL_TIME_TWIN_EXPERIMENT` with the simulated runs of the
     same seeds."""
     simulated = [each for each in tables if each.manifest["evidence"] == SIMULATED]
     hosts = [each for each in tables if each.manifest["evidence"] != SIMULATED]

@@ -90,7 +90,7 @@ class FaultInjector:
             if fault.profile is not None
         }
         """For each "weather" fault, the profile of link impairments that change over time."""
-        # `effect.on` says what a step affects. Only links and paths need firewall rules.
+        # `effect.on` names the target of a step. Only links and paths need firewall rules.
         if any(step.effect and step.effect.on in ("link", "path") for step in timeline.steps):
             session.rules.install(faults, timeline)
         if timeline.steps:
@@ -178,7 +178,7 @@ class FaultInjector:
         if revives or not dead:
             self._session.await_ready(range(self._graph.nodes))
         self._session.mark_links_up()
-        if self._link_profiles:  # packets that links still hold would delay those of later runs
+        if self._link_profiles:  # queued packets would delay the packets of later runs
             self._session.wait_until_idle()
 
     def _execute_steps(self, steps: Sequence[Step]) -> None:
@@ -198,7 +198,7 @@ class FaultInjector:
     def _execute_step(
         self, step: Step, numbers: Sequence[int], router_links: Sequence[str]
     ) -> None:
-        """Carries out one step. `numbers` identifies what it changes: usually nodes, but the fault
+        """Carries out one step. `numbers` identifies its targets: usually nodes, but the fault
         for a partition or loss, and the row of the profile for a "weather" step."""
         match step.do:
             case "kill":

@@ -59,8 +59,8 @@ class PathDelays:
 
     def _find_route_delay(self, sender: int, receiver: int) -> _Delay:
         graph = self._graph
-        # The hosts of a sender group have the same routes to all others, and those of a receiver
-        # group have the same routes from all others.
+        # The hosts of a sender group have the same routes to all others, and the hosts of a
+        # receiver group have the same routes from all others.
         key = graph.sender_group[sender], graph.receiver_group[receiver], self._subnets[receiver]
         if key not in self._routes:
             hops = pairwise(graph.path(sender, receiver))

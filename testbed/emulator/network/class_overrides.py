@@ -1,4 +1,4 @@
-"""Substitutes this package's classes for those of Mininet that fail or do nothing on many machines.
+"""Replaces the Mininet classes that fail or do nothing on many machines with this package's own.
 
 `from mininet.link import TCLink` is in every script. `Network` looks up here which class to use.
 """

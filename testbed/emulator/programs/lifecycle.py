@@ -246,7 +246,7 @@ class Lifecycle:
         self._report({"is": "died", "node": node.number, "status": -signal.SIGKILL})
 
     def shut_down(self) -> None:
-        """Ends all programs, and kills those that do not end in time."""
+        """Ends all programs, and kills any program that outlasts the time limit."""
         self._is_shutting_down = True
         running = [node for node in self._nodes if node.incarnation is not None]
         for node in self._nodes:

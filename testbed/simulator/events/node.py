@@ -60,8 +60,8 @@ class SimulatedNode:
         self.life = 0
         """The number of earlier starts."""
         self.begun = 0
-        """The number of its multicasts that were due so far, including those that were due while it
-        was down."""
+        """The number of its multicasts that were due so far, including any multicast scheduled
+        while the node was down."""
         self.reached = False
         """Whether it has delivered a multicast, now or before a restart."""
         self.delivered: Set[MessageId] = frozenset()
