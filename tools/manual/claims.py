@@ -16,7 +16,7 @@ from pathlib import Path
 
 from testbed import claims
 from testbed.analysis.stats.estimates import Interval
-from testbed.claims.rules import srm_arms, target_check
+from testbed.claims.rules import srm_arms, target_check, three_levels
 from testbed.records.schema_checks import RunError
 from testbed.spelling import wrap_lines
 from testbed.verdicts import assumptions as assume
@@ -28,10 +28,10 @@ from tools.manual import lecture, markdown, verdicts_page
 PAGE = markdown.REFERENCE / "claims.md"
 
 HEAD = f"""{markdown.format_header("Claims", "testbed/claims/")}
-This page states each built-in claim and how it is tested. See [Verdicts](verdicts.md) for the
-results. Most claims come from the *lecture*, a set of slides on epidemic multicast from a
-university course on distributed systems. The [last section](#the-lecture-sentence-by-sentence)
-gives their slides.
+This page states each built-in claim, and gives the rules of the main ones. See
+[Verdicts](verdicts.md) for the results. Most claims come from the *lecture*, a set of slides on
+epidemic multicast from a university course on distributed systems. The
+[last section](#the-lecture-sentence-by-sentence) gives their slides.
 
 [`testbed validate`](commands.md#testbed-validate) tests these claims. It skips `hierarchy` if you
 change the conditions with `--set` or `--replace`.
@@ -88,7 +88,6 @@ _REQUIREMENT_SETS = {
     "independent loss": (assume.NO_BURSTS, assume.NO_CORRUPTION),
     "ideal network": assume.UNDISTURBED,
     "clean links": assume.CLEAN_LINKS,
-    "fast clean links": (*assume.CLEAN_LINKS, assume.NEGLIGIBLE_DELAY),
     "uniform loss": assume.LOSS_RATIO_ONLY,
     "light receiver loss": (
         assume.LOSS_AFTER_CORE,
@@ -140,8 +139,6 @@ _RESTATED = {
     "rounds are synchronous, all nodes answer, and no packets are lost",
     "rounds are synchronous, each node makes one call per round, all nodes answer, and no packets "
     "are lost",
-    "rounds are synchronous, age is measured in the origin's rounds, and retransmissions are "
-    "unlimited",
     "timers are not synchronised, no packets are lost, and no node stops",
     "one sender sends a separate copy to each receiver, and no packets are lost",
     "the network has a core of one or more routers",
@@ -152,13 +149,15 @@ _RESTATED = {
     "every node spreads the multicast while the constant load is measured (saturated rounds)",
     "each message is one packet, and the prediction accounts for loss before the core",
     "the prediction accounts for loss before the core",
-    "there are no faults, and the prediction accounts for loss before a link",
 }
 """Assumptions that the page omits, because the claim's statement, its requirements or the shared
 rules say the same. A sentence that is reworded in its claim appears on the page again."""
-_LIMITS = """Each limit has three required parts, with names such as `burst loss: control`. The part
-`prediction` divides the measurement by its prediction. This table gives their accepted ranges, and
-[Verdicts](verdicts.md#where-the-claims-stop-holding) describes each measurement and control.
+_FURTHER = """## Further claims
+
+These claims belong to the case studies, or check the testbed itself. Their files in
+`testbed/claims/studies/` give their sources, assumptions and accepted ranges, and
+`testbed validate NAME --details` prints the decision rules. The results of `limits` are under
+[Verdicts](verdicts.md#where-the-claims-stop-holding).
 """
 
 
@@ -173,18 +172,26 @@ def make_claims_page() -> str:
         (f"*{name}*", _join_requirements(group, defining=name))
         for name, group in _REQUIREMENT_SETS.items()
     )
+    further = ((f"`{each.id}`", each.statement) for each in by_id if not _is_main(each))
     sections = [
         HEAD,
         markdown.format_table(("Family", "Claims"), members),
         _RULES,
         markdown.format_table(("Name", "Requirements"), requirements),
-        *map(_format_claim_section, by_id),
+        *map(_format_claim_section, filter(_is_main, by_id)),
+        _FURTHER,
+        markdown.format_table(("Claim", "Statement"), further),
     ]
     return "\n".join(sections) + LECTURE + lecture.make_table(by_id) + "\n"
 
 
 def _load_claims() -> list[Claim]:
     return [claims.load(name).CLAIM for name in claims.names()]
+
+
+def _is_main(claim: Claim) -> bool:
+    """Returns whether a default validation tests the claim."""
+    return claim.id[1:].isdigit() or claim.id == three_levels.CLAIM
 
 
 def _format_claim_section(claim: Claim) -> str:
@@ -214,7 +221,7 @@ def _format_claim_section(claim: Claim) -> str:
             "\n".join(wrap_lines(claim.statement, WIDTH)) + "\n",
             *items,
             "",
-            _tabulate_limits(claim) if claim.id == "limits" else _tabulate_parts(claim),
+            _tabulate_parts(claim),
         ]
     )
 
@@ -274,30 +281,14 @@ def _format_setting(requirement: str) -> str:
 
 
 def _tabulate_parts(claim: Claim) -> str:
-    """Returns the table of a claim's parts. Parts with the same rule share a row."""
+    """Returns the table of a claim's parts, except the check of its targets."""
     essential = [each if isinstance(each, str) else each[0] for each in claim.rests_on]
-    names: dict[tuple[str, str], list[str]] = {}
+    rows = []
     for name, part in claim.parts.items():
         if not part.choices:
             label = f"**{name}**" if name in (essential or claim.parts) else name
-            if part.check and not name.startswith("check"):
-                label += " (check)"
-            names.setdefault((_describe_part(part), _format_margin(part.margin)), []).append(label)
-    rows = ((", ".join(labels), *rule) for rule, labels in names.items())
+            rows.append((label, _describe_part(part), _format_margin(part.margin)))
     return markdown.format_table(("Part", "Measured value", "Accepted range"), rows)
-
-
-def _tabulate_limits(claim: Claim) -> str:
-    """Returns a table with a row for each limit, because all limits have the same parts."""
-    margins: dict[str, dict[str, str]] = {}
-    for name, part in claim.parts.items():
-        limit, kind = name.split(": ")
-        margins.setdefault(limit, {})[kind] = _format_margin(part.margin)
-    kinds = ("claim fails", "prediction", "control")
-    rows = []
-    for limit, by_kind in margins.items():
-        rows.append((limit, *(by_kind[kind] for kind in kinds)))
-    return f"{_LIMITS}\n{markdown.format_table(('Limit', *kinds), rows)}"
 
 
 def _describe_part(part: Part) -> str:

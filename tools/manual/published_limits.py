@@ -6,9 +6,7 @@ The limits are published independently of the other claims, and neither replaces
 from __future__ import annotations
 
 import shutil
-import tempfile
 from collections.abc import Mapping, Sequence
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +16,6 @@ from testbed.evaluation.stored import result_tables
 from testbed.experiment.files import spreadsheet
 from testbed.reports import plots
 from testbed.reports.export import frames
-from testbed.reports.plots.style import theme
 from testbed.spelling import wrap_lines
 from testbed.summary.verdicts.limit_results import (
     REPRODUCED,
@@ -37,12 +34,14 @@ _WIDTH = 110
 def write_files(
     run: Path, verdicts: Sequence[Verdict], manifest: Mapping[str, Any], folder: Path, images: Path
 ) -> str:
-    """Writes the verdicts and plots into `folder`, and the manual's plots into `images`. Returns
-    the section for the verdicts page. Raises `UsageError` if a limit or a remedy could not be
+    """Writes the verdicts and plots into `folder`, and copies the plots into `images`. Returns the
+    section for the verdicts page. Raises `UsageError` if a limit or a remedy could not be
     measured."""
     results = summarize_limits(verdicts, manifest)
-    captions = _draw_plots(run, folder, images)
-    if results is None or len(captions) < len(results.rows):
+    pictures = plots.draw(result_tables.load_tables(run), folder, chosen=[ID], formats=["png"])
+    for name, path in pictures.items():
+        shutil.copyfile(path, images / f"{name}.png")
+    if results is None or len(pictures) < len(results.rows):
         raise UsageError(f"{run}: some limits have no valid measurement; validate them again")
     remedies = [row.remedy for row in results.rows if row.remedy and row.remedy.rows]
     if len(remedies) < len(results.rows):
@@ -56,21 +55,16 @@ def write_files(
         _format_table(results),
         "A limit is *reproduced* if the measurement contradicts the claim, agrees with an "
         "independent prediction,\nand the claim holds in the control. `results/published/"
-        f"{ID}.csv` lists these tests with their ranges. You can run or copy each experiment.\n",
+        f"{ID}.csv` lists these tests with their ranges. You can run or copy the experiments "
+        "`limit_*`, which `testbed list experiments` shows.\n",
     ]
     for row, measured in zip(results.rows, remedies, strict=True):
         limit, remedy = row.limit, measured.remedy
-        experiments = ", ".join(f"`{name}`" for name in row.experiments)
-        image = f"![{limit.heading}](../images/{ID}_{limit.name}.png)"
         section += [
             f"### {limit.heading} ({limit.claim})\n",
             _wrap(limit.cause),
             _wrap(f"**Remedy: {remedy.title}.** {remedy.note}"),
-            markdown.format_table(("Quantity", *measured.headings), measured.rows),
-            markdown.format_table(
-                ("Plot", "Data"),
-                [(image, f"{captions[f'{ID}_{limit.name}']} Experiments: {experiments}.")],
-            ),
+            f"![{limit.heading}](../images/{ID}_{limit.name}.png)\n",
         ]
     return "\n".join(section)
 
@@ -82,18 +76,6 @@ def _wrap(text: str) -> str:
 def _name_condition(row: LimitResult) -> str:
     status = "" if row.status == REPRODUCED else f" (**{row.status}**)"
     return f"{row.limit.heading}{status}"
-
-
-def _draw_plots(run: Path, folder: Path, images: Path) -> Mapping[str, str]:
-    """Draws each plot at full size, and at column width for the manual. Returns the captions."""
-    draw = partial(plots.draw, result_tables.load_tables(run), chosen=[ID], formats=["png"])
-    draw(folder)
-    captions = {}
-    with tempfile.TemporaryDirectory() as temporary, theme.use_size("column"):
-        for name, path in draw(Path(temporary)).items():
-            shutil.copyfile(path, images / f"{name}.png")
-            captions[name] = path.with_suffix(".txt").read_text(encoding="utf-8").strip()
-    return captions
 
 
 def _format_table(results: LimitResults) -> str:

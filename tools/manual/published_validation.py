@@ -67,7 +67,7 @@ def publish(runs: Sequence[Path], root: Path) -> None:
         if of_limits:
             _, rows = tested[of_limits[-1]][cases.ID]
             _write_limits(of_limits[-1], [*map(Verdict.of_row, rows)], root, staged)
-        for picture in (staged / FOLDER).glob("*.png"):
+        for picture in [*staged.glob(f"{FOLDER}/*.png"), *staged.glob(f"{_IMAGES}/{cases.ID}_*")]:
             _reduce_to_palette(picture)
         for file in filter(Path.is_file, staged.rglob("*")):
             target = root / file.relative_to(staged)

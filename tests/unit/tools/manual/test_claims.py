@@ -12,6 +12,7 @@ import pytest
 from testbed import claims
 from testbed.claims.rules.model_samples import ModelSampler
 from testbed.summary.verdicts import wording
+from testbed.verdicts.claim import Claim
 from testbed.verdicts.verdict import Verdict
 from tools.manual import claims as claims_page
 from tools.manual import lecture
@@ -23,21 +24,25 @@ def test_the_generated_claims_page_is_up_to_date() -> None:
     assert page == claims_page.make_claims_page(), "run `make docs`"
 
 
-def test_the_page_has_every_claim_with_every_part() -> None:
-    text = claims_page.make_claims_page()
+def load_main_claims() -> list[Claim]:
+    return [claims.load(name).CLAIM for name in (*(f"C{n}" for n in range(1, 24)), "hierarchy")]
+
+
+def test_the_page_states_every_claim() -> None:
+    text = " ".join(claims_page.make_claims_page().split())
     for name in claims.names():
-        claim = claims.load(name).CLAIM
+        assert claims.load(name).CLAIM.statement in text
+
+
+def test_the_page_has_every_part_of_the_main_claims() -> None:
+    text = claims_page.make_claims_page()
+    for claim in load_main_claims():
         section = text.split(f"## {claim.id}: {claim.title}\n")[1].partition("\n## ")[0]
         labels = ", ".join(re.findall(r"^\| (.*?) \|", section, re.MULTILINE)).replace("*", "")
         only = re.findall(r"Evidence:\*\* (\w+) only", section)
         assert {*claim.evidence} == {*(only or ["emulated", "simulated"])}
-        if claim.id == "limits":
-            limits = re.findall(r"^\| ([a-z ]+) \|", section, re.MULTILINE)
-            kinds = re.findall(r"^\| Limit \| (.*) \|$", section, re.MULTILINE)[0].split(" | ")
-            assert {f"{limit}: {kind}" for limit in limits for kind in kinds} == {*claim.parts}
-            continue
         for label, part in claim.parts.items():
-            assert part.choices or f", {label}," in f"{labels},".replace(" (check)", "")
+            assert part.choices or f", {label}," in f"{labels},"
             for protocol, choice in part.choices.items():
                 pattern = rf"Target check:.*`{protocol}`(?: \((\w+)\))?"
                 assert [each or "uniform" for each in re.findall(pattern, section)] == [choice.law]
@@ -54,7 +59,7 @@ def test_named_sets_expand_to_exactly_the_requirements_of_each_claim() -> None:
             found |= expand(sets[item]) if item in sets else {text}
         return found
 
-    for claim in (claims.load(name).CLAIM for name in claims.names()):
+    for claim in load_main_claims():
         section = text.split(f"## {claim.id}: ")[1].partition("\n## ")[0]
         for label, part in claim.parts.items():
             lines = re.findall(rf"Requirements(?: for .*`{label}`.*)?:\*\* (.*)\.", section)
