@@ -4,7 +4,7 @@ A simulated pilot with the built-in numbers of runs gives each standard error. T
 taken to be the prediction, or the pilot's own value for a control. A test has the wanted power if
 that value is z(alpha) + z(power) standard errors inside its margin. Alpha is the strictest level
 that Holm's procedure can use at the first analysis, so the calculation is conservative. A test that
-is still open then gets a second analysis with twice the runs.
+is still open then gets a second analysis with twice the runs, except with `--full`.
 
 The error of a pilot with 40 runs is itself uncertain by about a quarter, so compare several seeds.
 

@@ -10,6 +10,8 @@ margins, C11's constant (1.03) and C12's load (1.05) are wrong. They may be supp
 of the validations.
 
     python benchmarks/scaling_power.py [--validations 1000] [--stretch 1.03] [--load 1.05]
+
+With `--load 1.05`, all parts of C12 hold in 1 of 100 validations.
 """
 
 from __future__ import annotations

@@ -95,7 +95,22 @@ class Sources:
         return {path: name for path, name in self.names.items() if name in self.opened}
 
     def describe(self) -> dict[str, Any]:
-        """Returns the manifest's entries on the user's files: their hashes, origins and uses."""
+        """Returns the manifest's entries on the user's files: their hashes, origins and uses.
+
+        - `sources`, `opened`: the SHA-256 of each input file, and of each opened data file.
+        - `not_copied`, `environments`: why each omitted file was not copied, and the virtual
+          environments used.
+        - `originals`: the original paths and working directory, if there is Python code or an
+          omitted file.
+        - `experiment_file`, `rewritten`: the name of the experiment file's copy, and the
+          original's SHA-256 if paths in the copy were rewritten.
+        - `listed`: for each directory that the user's code listed, the number of matching entries
+          and a hash of their names.
+        - `written`: the directories that the user's code writes to.
+        - `stale_data`: the files that were edited during the runs, after a module had read them.
+          Such a result cannot be extended.
+        - `variables`: a hash of each variable that a script set in a protocol's module.
+        """
         digests = self.digests()
         originals = {name: str(path) for path, name in self.names.items()}
         needs_originals = self.reasons or self.environments or any(n[-3:] == ".py" for n in digests)

@@ -21,6 +21,9 @@ def plan_manifest(
 
     `evidence` is "emulated" or "simulated", and `engine` names the engine of a simulation.
     `output_flags` are the options, such as `pcap`, that change the run directory's contents.
+
+    The entry `has_dry_runs` says that users' protocols were checked for timers before the runs.
+    Without that check, a later claim on their load stays open until the experiment runs again.
     """
     catalog.forget_edited()  # the runs must use the same file contents as the hashes below
     protocol_sources = {cell.protocol_source for cell in experiment.cells}

@@ -3,6 +3,13 @@
 Each row's runs are stored in results/agreement. If all rows ran and agree, the table is written to
 tests/agreement/results.md and summarized in docs/internals/agreement.md. The exit status is 1 if a
 row disagrees.
+
+Most rows send numbered datagrams for 10 rounds of 200 ms: 400 between two hosts for an impairment,
+or 120 among four hosts for a fault. They compare arrivals, timing and gaps (sequences of lost
+datagrams). The table shows the tolerance of 5.5 standard errors after ±. Times may also be late by
+2 ms on the stock kernel, or by a tenth of a round on the local one. This allowance is doubled for
+`core`, which has two links, and for times that include the receiver. It is 5.5 times as large for
+`long_delay`. An empty entry means that the testbed does not use that backend for the row.
 """
 
 from __future__ import annotations

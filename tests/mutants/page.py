@@ -43,15 +43,16 @@ and does not declare how it chooses its targets. No claim covers `buffered_push`
 their mutants replace `push` and `hyparview`.
 
 A claim *detects* a mutant if one of its parts is refuted, or is inconclusive for a reason other
-than too few runs. No claim flags an unmodified protocol. For each mutant that a claim misses,
-`--list` gives the reason.
+than too few runs. No claim flags an unmodified protocol.
 
-{by_claim}
+The claims detect their mutants in {detected} of {trials} trials.
+`--list` gives the result of each trial, and the reason for each miss.
+
 A real validation may detect more or fewer mutants. Here each mutant runs alone and only once, so
 there are no comparisons with other protocols and no extra runs for inconclusive parts. Some
 experiments are also scaled down.
 
-The table shows stored results, which `python -m tests.mutants.trials` updates.
+These figures are stored results, which `python -m tests.mutants.trials` updates.
 """
 
 
@@ -74,23 +75,23 @@ def list_mutants() -> Iterator[str]:
                 yield f"    missed by {claim}: {mutant.outside.get(claim, '')}"
 
 
-def _tabulate_claims() -> str:
+def _list_detections() -> list[bool]:
+    """Returns, for each mutant and each claim about its protocol, whether the claim detects it."""
     stored = trials.kept()
-    detected: dict[str, list[bool]] = {}
+    detections: list[bool] = []
     for mutant in trials.all_mutants():
         if mutant.says:
-            for claim, parts in stored.get(mutant.key, {}).items():
-                detected.setdefault(claim, []).append(bool(parts))
-    claims = sorted(detected, key=lambda claim: (len(claim), claim))
-    rows = ((claim, len(detected[claim]), sum(detected[claim])) for claim in claims)
-    return format_table(("Claim", "Mutants", "Detected"), rows)
+            detections += map(bool, stored.get(mutant.key, {}).values())
+    return detections
 
 
 def text() -> str:
     components = Counter(mutant.kind for mutant in MUTANTS)
+    detections = _list_detections()
     summary = SUMMARY.format(
         by_component=format_table(("Component", "Mutants"), components.items()),
-        by_claim=_tabulate_claims(),
+        detected=sum(detections),
+        trials=len(detections),
     )
     return summary + KEPT + PAGE.read_text(encoding="utf-8").partition(KEPT)[2]
 

@@ -1,4 +1,4 @@
-"""Pages about the experiment file, and about the experiments, topologies and metrics that ship."""
+"""Pages about the experiment file, and about the built-in experiments, topologies and metrics."""
 
 from __future__ import annotations
 
@@ -21,6 +21,8 @@ from topologies.graph import Impairment
 
 _SHORT_HELP_CHARACTERS = 80
 """A help text of up to one line is quicker to read again than to look up."""
+_MAIN_EXPERIMENTS = ("core_load", "latency")
+"""The guides use these experiments, so the page describes them although they belong to claims."""
 _PERCENTILES = {
     "p": "That percentile of the latencies of all deliveries in all runs",
     "seconds_to_p": "Time until that percentage of the correct nodes have a multicast in one run",
@@ -129,20 +131,31 @@ pass `--quick`, and `[default]` applies otherwise. With `--full`, `[full]` is ap
 
 
 def _make_experiments_page() -> str:
-    experiments = (
-        (f"`{each['name']}`", each["about"], ", ".join(each["claims"]))
-        for each in plugin_index.list_entries("experiments")
-        if not each["name"].startswith("limit_")
-    )
+    described, of_claims = [], []
+    for each in plugin_index.list_entries("experiments"):
+        name = each["name"]
+        if name.startswith("limit_"):
+            continue
+        if name in _MAIN_EXPERIMENTS or not each["claims"]:
+            described.append((f"`{name}`", each["about"]))
+        else:
+            of_claims.append(f"`{name}` ({', '.join(each['claims'])})")
     programs = (
         (f"`{each['name']}`", each["about"]) for each in plugin_index.list_entries("programs")
     )
     return f"""{format_header("Built-in experiments", "testbed/experiment/shipped/")}
 Use `testbed run NAME` to emulate an experiment, or `testbed simulate NAME` to simulate it. To
 modify one, use `--set` or copy its file from `testbed/experiment/shipped/`.
-[Verdicts](verdicts.md#where-the-claims-stop-holding) describes the experiments `limit_*`.
 
-{format_table(("Name", "Description", "Claims"), experiments)}
+{format_table(("Name", "Description"), described)}
+## Experiments of the built-in claims
+
+`testbed list experiments` describes the following experiments, which supply the runs for the
+[claims](claims.md) in parentheses. The experiments `limit_*` show
+[where the claims stop holding](verdicts.md#where-the-claims-stop-holding).
+
+{", ".join(of_claims)}.
+
 ## Programs
 
 `--protocol NAME` runs one of these [programs](../guides/programs.md) on every host.

@@ -6,6 +6,10 @@ claim `twins`, which says that both engines agree, uses the result.
 A `Replicate` is the record of one run. Its `order` is the start command for the agents, with the
 run's number, protocol and seed. Its `faulty` nodes were down or disconnected at the end. A host's
 *infection* is its first receipt of the multicast.
+
+Replays do not serve as a control variate to reduce the number of emulated runs. They copy the
+kernel's losses, so a wrong loss ratio would go unnoticed. Differences from a replay are also rare
+but large, so a small sample would give intervals that are too narrow.
 """
 
 from collections import defaultdict

@@ -3,6 +3,8 @@
 A small job takes less time than loading its libraries. So a fork server is a process that loads
 them once, and then forks a process for each job. It reads the folder of each job from its standard
 input, and answers with the job's exit status. It ends with the worker, and so does its job.
+
+The worker cannot fork a job itself, because it has several threads, and the child could deadlock.
 """
 
 import gc
