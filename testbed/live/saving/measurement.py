@@ -49,6 +49,9 @@ class Measurement:
     """The time spans in which a fault, such as a restart, delayed a node."""
     reasons: Sequence[VoidReason]
     """Why the run is void (invalid). Checking its records may add further reasons."""
+    span_ns: tuple[int, int] = (0, 0)
+    """When the measured time began and ended, since the agents started the run. A load measurement
+    begins later than its run."""
     discarded: int = 0
     """The number of late runs that were discarded before this one."""
     program_warnings: Sequence[str] = ()

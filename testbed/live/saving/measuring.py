@@ -332,8 +332,10 @@ class Measurer:
             (deliveries, hosts, 0),
             *select_records_between(run.records, first.time_ns, last.time_ns),
         ]
+        span_ns = first.time_ns - run.start_ns, last.time_ns - run.start_ns
         run = replace(run, start_ns=first.time_ns, records=records)
-        return self._make_measurement("the core load", run, samples, settings, reasons, round_ns)
+        part = self._make_measurement("the core load", run, samples, settings, reasons, round_ns)
+        return replace(part, span_ns=span_ns)
 
     def _make_measurement(
         self,
@@ -377,6 +379,7 @@ class Measurer:
             faults=faults,
             start_ns=start_ns,
             stop_ns=stop_ns,
+            span_ns=(0, stop_ns - start_ns),
             records=select_records_between(run.records, 0, stop_ns),
             loads=[(each.time_ns, run.load(each)) for each in samples if has_core_counters],
             counter_rows=self.counter_rows,

@@ -3,7 +3,8 @@
 The directory itself is the only state, so the saves may come from several processes. A *gossip* is
 the result of one call of `start_gossip`. A run is identified by its gossip, its seed and its start
 time. If it has continued since it was saved, its rows are replaced. In virtual time, a run with the
-seed, source and cell of another gossip's run is a duplicate (a *copy*), and is not stored.
+seed, source and cell of another gossip's run is a duplicate (a *copy*). Rounds that both have
+measured are stored only once.
 
 A measurement's `order` is the command that started the run on the agents. A "dissemination" run is
 the spread of one rumor, and a "saturated" run measures the load while all hosts gossip. In the
@@ -16,7 +17,7 @@ import shlex
 import shutil
 import sys
 import warnings
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
@@ -43,7 +44,7 @@ from testbed.experiment.plan.replicates import Replicate, make_cell_columns
 from testbed.experiment.probes import protocol_traits
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.sources import Sources
-from testbed.live.saving import pending_result, recording_table, saved_cells
+from testbed.live.saving import copies, pending_result, recording_table, saved_cells
 from testbed.live.saving.loss_periods import LossPeriod
 from testbed.live.saving.measurement import Measurement
 from testbed.live.saving.script_id import SCRIPT_ID
@@ -161,8 +162,9 @@ def _save_runs(
         result = pending_result.conclude_save(final, tables, draw_plots=draw_plots)
     if merged.copies:
         same_seeds.append(
-            f"{merged.copies} of the runs had the same seed and conditions as another run, and "
-            "count only once; for more runs, pass a different seed to each start_gossip"
+            f"{merged.copies} of the runs had the same seed and conditions as another run, so the "
+            "rounds that they share count only once; for more runs, pass a different seed to each "
+            "start_gossip"
         )
     for line in (*merged.void_warnings, *merged.comparison_warnings, *same_seeds):
         warnings.warn(line, Notice, stacklevel=1)
@@ -216,7 +218,6 @@ class _MergedRuns:
         ]
         for each in self._new:
             kept.pop(_identify_run(each), None)
-        self._kept_runs = {row["run"] for row in kept.values()}
         self._cells: dict[str, Cell] = {}
         used = {row["cell"] for row in kept.values()}
         self._new_cell_indices = {
@@ -232,12 +233,13 @@ class _MergedRuns:
             self._register_cell(saved_cells.make_measured_cell(each)) for each in self._new
         ]
         self.copies = self._remove_copies(kept)
-        """The number of new runs that are not stored, because they are copies."""
+        """The number of new runs that repeat all or part of a stored run."""
+        self._kept_runs = {row["run"] for row in kept.values()}
         self._origins = [origins[run] for run in sorted(self._kept_runs)]
-        """The gossip and the source node of each run."""
+        """The gossip, the source node and the measured time span of each run."""
         for run, each in enumerate(self._new, int(max(self._kept_runs, default=0)) + 1):
-            source = int(each.order.sources[0])
-            self._origins.append({"run": run, "gossip": each.gossip_id, "source": source})
+            origin = {"gossip": each.gossip_id, "source": int(each.order.sources[0])}
+            self._origins.append({"run": run, **origin, "span_ns": [*each.span_ns]})
         # Record the protocol's periodic timers in each new cell. A dry run finds them.
         for identity, cell in [*self._cells.items()][kept_cells:]:
             self._cells[identity] = protocol_traits.attach_timers(cell)
@@ -249,22 +251,32 @@ class _MergedRuns:
         """Warnings about the new runs that are void (invalid). `make_checkpoints` sets them."""
         self.comparison_warnings = saved_cells.describe_unequal_conditions([*self._cells.values()])
 
-    def _remove_copies(self, kept: Mapping[_RunKey, Mapping[Any, Any]]) -> int:
-        """Removes the new runs in virtual time that repeat a run of another gossip, and returns
-        their number. `kept` has the rows of the stored runs, with their origins."""
-        owners: dict[tuple[int, int, int], str] = {}
-        for (gossip, seed, _), row in kept.items():
+    def _remove_copies(self, kept: dict[_RunKey, dict[Any, Any]]) -> int:
+        """Removes the rounds of new runs in virtual time that another gossip has stored, and
+        returns the number of such runs. `kept` has the rows of the stored runs, with their origins.
+        The runs that a new one replaces are removed from it."""
+        stored: defaultdict[tuple[int, int, int], list[_RunKey]] = defaultdict(list)
+        for key, row in kept.items():
             if not row["voided"]:  # otherwise a copy may take its place in the analysis
-                owners[self._new_cell_indices[row["cell"]], seed, row["source"]] = gossip
+                stored[self._new_cell_indices[row["cell"]], row["seed"], row["source"]].append(key)
         candidates = [*zip(self._new, self._cells_of_new_runs, strict=True)]
-        self._new, self._cells_of_new_runs = [], []
+        self._new, self._cells_of_new_runs, count = [], [], 0
         for each, cell in candidates:
-            key = cell, each.order.seed, int(each.order.sources[0])
-            owner = owners.setdefault(key, each.gossip_id)
-            if owner == each.gossip_id or each.settings.clock == "real":
-                self._new.append(each)
+            spans = {}
+            if each.settings.clock == "skip":
+                for key in stored[cell, each.order.seed, int(each.order.sources[0])]:
+                    if key in kept and key[0] != each.gossip_id:
+                        spans[key] = kept[key]["span_ns"]
+            since_ns, until_ns = each.span_ns
+            count += any(start < until_ns and since_ns < end for start, end in spans.values())
+            for part in copies.select_new_parts(each, spans.values()):
+                self._new.append(part)
                 self._cells_of_new_runs.append(cell)
-        return len(candidates) - len(self._new)
+                kept.pop(_identify_run(part), None)
+                if part.settings.kind != "saturated" and not part.reasons:
+                    for key in spans:  # these runs are the beginning of the new one
+                        del kept[key]
+        return count
 
     def _register_cell(self, cell: Cell) -> int:
         """Adds a cell unless an identical one is known, and returns its index."""
@@ -398,7 +410,7 @@ class _NewRuns(RunTableBuffer):
         number. An interval may overlap several runs, but is stored only once."""
         stored = checkpoints.joined("boots")
         self._used_periods = {at_ns for boot in stored for at_ns in boot.get("loss_periods_ns", ())}
-        self._events = [collector.make_empty_events()]
+        self._records: list[collector.Piece] = []
         self._restarts: dict[int, Sequence[Window]] = {}
         self._disconnected: dict[int, frozenset[int]] = {}
         """The hosts whose link went down, by run number."""
@@ -439,9 +451,7 @@ class _NewRuns(RunTableBuffer):
         self._restarts[run] = measured.restarts
         records, hosts, _ = collector.join_trace_chunks(measured.records)
         records["run"] = run
-        self._events.append(
-            collector.make_events(records, hosts, pd.Series({run: measured.start_ns}))
-        )
+        self._records.append((records, hosts, 0))
         if measured.loads:
             self._add_loads(measured, replicate)
 
@@ -493,7 +503,9 @@ class _NewRuns(RunTableBuffer):
                 "loss_periods_ns": [each.ended_ns for each in periods],
             }
             self.network_entries.append(entry)
-        events = pd.concat(self._events, ignore_index=True)
+        records, hosts, _ = collector.join_trace_chunks(self._records)
+        starts_ns = pd.Series({each.order.run: each.start_ns for each in self.replicates})
+        events = collector.make_events(records, hosts, starts_ns)
         self._check_ignored_limits(events)
         runs = void_checks.make_run_table(
             self.replicates,

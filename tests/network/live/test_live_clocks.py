@@ -105,6 +105,46 @@ def test_a_seed_gives_identical_tables_and_copies_count_once(start_network, tmp_
     assert len(save(measure("topology_aware"), "one").runs) == 10
 
 
+@pytest.mark.filterwarnings("ignore:.*same seed")
+@pytest.mark.parametrize("clock", ["skip", pytest.param("real", marks=pytest.mark.thorough)])
+def test_further_rounds_of_a_copy_are_saved(start_network, tmp_path, clock) -> None:
+    def measure(name: str, idle: int, *lengths: int):
+        gossip = net.start_gossip("push", round_s=0.1, seed=1)
+        gossip.multicast("h1").wait()
+        gossip.wait(rounds=idle)
+        for rounds in lengths:
+            gossip.core_load(rounds)
+        for _ in range(2):
+            result = gossip.save(name, claims=[], results=tmp_path, plots=False)
+        return run_directory.load(result.run_dir)
+
+    def count(tables) -> tuple[int, int, int]:
+        runs = tables.runs.query("kind == 'saturated'")
+        batches = tables.batches[tables.batches["first_run"].isin(runs["run"])]
+        sends = tables.events[tables.events["run"].isin(runs["run"])].query("event == 'send'")
+        return len(batches), batches["core_packets"].sum(), len(sends)
+
+    net = start_network("two_subnets", nodes=4, clock=clock)
+    measure("parts", 3, 4)
+    parts = measure("parts", 1, 10, 5)
+    if clock == "skip":
+        assert count(parts) == count(measure("whole", 1, 15))
+        assert not parts.runs["voided"].any()
+    else:  # the kernel decides the order of events, so there are no copies
+        assert count(parts)[0] == 4 + 10 + 5
+
+
+def test_a_longer_copy_replaces_the_shorter_one(start_network, tmp_path) -> None:
+    net = start_network("two_subnets", nodes=4, clock="skip")
+    with pytest.warns(Notice, match="count only once"):
+        for rounds in 5, 10, 7:
+            gossip = net.start_gossip("swim", round_s=0.1, seed=1)
+            gossip.wait(rounds=rounds)
+            result = gossip.save(claims=[], results=tmp_path, plots=False)
+    runs = run_directory.load(result.run_dir).runs
+    assert [*(runs["stop_ns"] - runs["start_ns"])] == [10**9]
+
+
 def test_a_multicast_ends_at_the_instant_of_its_last_arrival(start_network) -> None:
     gossip = start_network("two_subnets", nodes=8, clock="skip").start_gossip("push", seed=1)
     spread = gossip.multicast().wait()
