@@ -143,6 +143,8 @@ class ChangeListener:
     def read_impairment_changes(self) -> Iterator[Change]:
         """Yields the change of loss, delay or rate since the last call, if there is one."""
         before, self._impairments = self._impairments, self._read_impairments()
+        if before == self._impairments:
+            return
         changed = {}
         for direction, impairment in self._impairments.items():
             if impairment != before.get(direction, PERFECT):

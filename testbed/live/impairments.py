@@ -44,6 +44,9 @@ class LinkImpairments:
         """All ports of the graph, as `reshape_ports` last set them. Empty before its first call."""
         self._backend: Backend | None = None
         """The backend that `reshape_ports` last chose."""
+        self._last_reading: tuple[Any, dict[Direction, Impairment]] = None, {}
+        """The ports and the result of the latest `read_port_impairments`. The monitor calls that
+        method in every round, and the ports rarely change."""
 
     def list_all(self) -> list[tuple[Direction, Impairment]]:
         """Returns each direction of each link, with its impairment."""
@@ -55,8 +58,9 @@ class LinkImpairments:
     def read_by_direction(self) -> dict[Direction, Impairment]:
         """Returns one impairment per direction. Among parallel links, it prefers the one with the
         most loss, and then an impaired one."""
-        impairments: dict[Direction, Impairment] = {}
-        for direction, impairment in self.list_all():
+        impairments = self.read_port_impairments()
+        for direction, cable, side in self.list_cable_sides():
+            impairment = cable.impairment(side)
             earlier = impairments.setdefault(direction, impairment)
             if impairment.loss_ratio > earlier.loss_ratio or earlier.perfect:
                 impairments[direction] = impairment
@@ -72,7 +76,13 @@ class LinkImpairments:
 
     def read_port_impairments(self) -> dict[Direction, Impairment]:
         """Returns the impairments of the graph's links. Empty if the network has no graph."""
-        return {get_direction(port): port.impairment for port in self.select_ports().values()}
+        ports = self._ports, {**self.net.shaping.wanted} if self.net.shaping else {}
+        last_ports, impairments = self._last_reading
+        if ports != last_ports or not self._ports:
+            selected = self.select_ports().values()
+            impairments = {get_direction(port): port.impairment for port in selected}
+            self._last_reading = ports, impairments
+        return {**impairments}
 
     def select_ports(self, is_selected: DirectionFilter | None = None) -> Ports:
         """Returns the graph's selected ports (by default, all) with their current impairments,

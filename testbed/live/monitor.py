@@ -64,6 +64,9 @@ With hundreds of routers, it therefore skips rounds instead of delaying the agen
 _RECORDS_PER_READ = 2000
 """The chunk size for traces. A shared trace ends with up to 4 MB of zeros, which is too much to
 read in every round."""
+_FREED_BYTES = 1 << 18
+"""The records that have been read are freed in blocks of this size, because each call takes
+milliseconds. It is a multiple of the page size."""
 MAX_RECORDS = 1_000_000
 """The limit on the records of one run: 52 MB. Push needs a third of it to reach 8,192 hosts."""
 SILENT_ROUNDS = 2
@@ -174,7 +177,7 @@ class Run:
 
     def add_records(self, piece: collector.Piece) -> None:
         records = piece[0]
-        sends = np.isin(records["event"], [Event.send, Event.drop])
+        sends = (records["event"] == Event.send) | (records["event"] == Event.drop)
         self.last_send_ns = int(records["time_ns"][sends].max(initial=self.last_send_ns))
         if self.captured_records is not None:
             self.captured_records.append(piece)
@@ -497,9 +500,13 @@ class Monitor:
 
     def _make_load(self, counts: Sequence[Count]) -> Load:
         graph = self.session.layout.graph
-        # `with_own` also counts the traffic that each link gets from its router's own subnets.
-        amounts = loads.sum_traffic_counts(graph, counts, self._data_types, with_own=True)
-        return Load(select_leaving_core(graph, counts), lambda: amounts)
+
+        @cache
+        def sum_amounts() -> loads.TrafficCounts:
+            # `with_own` also counts the traffic that each link gets from its router's own subnets.
+            return loads.sum_traffic_counts(graph, counts, self._data_types, with_own=True)
+
+        return Load(select_leaving_core(graph, counts), sum_amounts)
 
     def _make_run_load(self, number: int, readings: Mapping[str, RouterReading]) -> Load:
         graph = self.session.layout.graph
@@ -556,9 +563,12 @@ class Monitor:
     def read_traces(self) -> None:
         """Reads the agents' new records, and adds them to their runs and to `datagrams`."""
         with self.lock:
+            earlier_offsets = {**self._offsets}
             for records, hosts, _ in collector.read_pieces(
                 self.session.trace, self._offsets, _RECORDS_PER_READ
             ):
+                if not len(records):
+                    continue
                 for run in self.running:
                     in_run = records["run"] == run.number
                     if in_run.any():
@@ -571,7 +581,8 @@ class Monitor:
                 is_timed = np.isin(records["event"], _TIMED_EVENTS)
                 self._unsampled_late_ns.append(records["value"][is_timed])
             for path, size in self._offsets.items():
-                _free_trace_prefix(path, size)
+                if size // _FREED_BYTES > earlier_offsets.get(path, 0) // _FREED_BYTES:
+                    _free_trace_prefix(path, size - size % _FREED_BYTES)
 
     def _summarize_lateness(self) -> tuple[int, int, float]:
         """Returns the number of timed events since the last sample, the number of late ones, and
@@ -656,10 +667,5 @@ def select_records_between(
 
 def _free_trace_prefix(trace: Path, size: int) -> None:
     """Frees the memory of the first `size` bytes of a trace, if its file system supports that."""
-    if whole_pages := size - size % mmap.PAGESIZE:
-        with (
-            suppress(OSError),
-            trace.open("r+b") as file,
-            mmap.mmap(file.fileno(), whole_pages) as pages,
-        ):
-            pages.madvise(mmap.MADV_REMOVE)
+    with suppress(OSError), trace.open("r+b") as file, mmap.mmap(file.fileno(), size) as pages:
+        pages.madvise(mmap.MADV_REMOVE)

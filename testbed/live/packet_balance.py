@@ -345,11 +345,12 @@ class PacketBalance:
         for count in counts:
             terms[segments.get_input_segment(count), _FORWARDED_ON] += count.packets
             terms[segments.get_output_segment(count), _FORWARDED_IN] += count.packets
-        for name, host in self._session.read_hosts().items():
-            segment, udp, ip = segments.get_host_segment(name), host.snmp["Udp"], host.snmp["Ip"]
+        for name, (counts_of_host, waiting_bytes) in self._session.read_hosts().items():
+            segment = segments.get_host_segment(name)
+            udp, ip = counts_of_host["Udp"], counts_of_host["Ip"]
             terms[segment, _NO_AGENT] += udp["NoPorts"]
             terms[segment, _LOST] += udp["InCsumErrors"]  # a link has corrupted these datagrams
-            waiting = host.waiting_bytes // kernel_counts.MIN_DATAGRAM_MEMORY_BYTES
+            waiting = waiting_bytes // kernel_counts.MIN_DATAGRAM_MEMORY_BYTES
             in_flight[segment, _IN_FLIGHT] += waiting
             reading.undelivered[name] = ip["InReceives"] - ip["InDelivers"]
             reading.overflows += udp["RcvbufErrors"]

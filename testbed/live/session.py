@@ -19,7 +19,8 @@ from testbed.emulator.hosts.fault_rules import FaultRules
 from testbed.emulator.hosts.partition_rules import PartitionRules
 from testbed.emulator.hosts.program_findings import ProgramFindings
 from testbed.emulator.hosts.session import Session
-from testbed.emulator.kernel.namespaces import in_netns, restore_netns
+from testbed.emulator.kernel import snmp
+from testbed.emulator.kernel.namespaces import CLONE_NEWNET, in_netns, restore_netns, setns
 from testbed.emulator.network import Bridge, Network
 from testbed.emulator.network.nodes import open_node_netns
 from testbed.emulator.routing.multicast import Multicast
@@ -137,13 +138,17 @@ class LiveSession(Session):
         counts = [count for name in self.routers for count in self.counters.read(name)]
         return counts + [count for switch in self._switches for count in switch.read()]
 
-    def read_hosts(self) -> dict[str, kernel_counts.Namespace]:
-        """Returns the kernel's network statistics for each host, by host name."""
+    def read_hosts(self) -> dict[str, tuple[snmp.Counts, int]]:
+        """Returns each host's IP and UDP statistics, and the bytes that wait in its agent's
+        socket, by host name."""
+        hosts = {}
         with restore_netns():
-            return {
-                name: kernel_counts.read_namespace(netns, "snmp", port=PORT)
-                for name, netns in zip(self._host_names, self._namespaces, strict=True)
-            }
+            for name, netns in zip(self._host_names, self._namespaces, strict=True):
+                setns(netns, CLONE_NEWNET)
+                # In virtual time, the agents have read every datagram before the clock stops.
+                waiting = 0 if self.virtual_time_fleet else kernel_counts.count_waiting_bytes(PORT)
+                hosts[name] = snmp.read_protocols("Ip", "Udp"), waiting
+        return hosts
 
     def count_fault_drops(self) -> dict[tuple[str, str], int]:
         """Returns the datagrams that routers dropped because of a partition or limited radio range,

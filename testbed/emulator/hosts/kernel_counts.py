@@ -144,7 +144,7 @@ def count_datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
     with namespaces.restore_netns():
         for host in graph.hosts:
             namespaces.setns(net.get(host.name).netns, namespaces.CLONE_NEWNET)
-            udp = snmp.read_udp()
+            udp = snmp.read_protocols("Udp")["Udp"]
             sent += udp["OutDatagrams"]
             finished += udp["InDatagrams"] + udp["NoPorts"] + udp["InErrors"]
     return sent, finished
@@ -164,7 +164,7 @@ def has_broadcasts(net: Nodes, graph: Graph) -> bool:
 def count_overflows(netns: int) -> int:
     """Returns how many datagrams a namespace has dropped because their socket was full."""
     with namespaces.in_netns(netns):
-        return snmp.read_udp()["RcvbufErrors"]
+        return snmp.read_protocols("Udp")["Udp"]["RcvbufErrors"]
 
 
 def host_counts(
@@ -272,16 +272,23 @@ def _convert_to_loss(shaped: ShapingCounts | None) -> Loss:
     )
 
 
-def read_namespace(netns: int, *files: str, port: int | None = None) -> Namespace:
-    """Reads the counters of a network namespace, with these `files` of /proc/net. With a `port`,
-    only the sockets on that port count for the unread bytes. The thread stays in that namespace,
-    see `namespaces.restore_netns`."""
+def read_namespace(netns: int, *files: str) -> Namespace:
+    """Reads the counters of a network namespace, with these `files` of /proc/net. The thread stays
+    in that namespace, see `namespaces.restore_netns`."""
     namespaces.setns(netns, namespaces.CLONE_NEWNET)
-    with open("/proc/thread-self/net/dev") as devices, open("/proc/thread-self/net/udp") as sockets:
+    with open("/proc/thread-self/net/dev") as devices:
+        return Namespace(snmp.read(*files), parse_devices(devices.read()), count_waiting_bytes())
+
+
+def count_waiting_bytes(port: int | None = None) -> int:
+    """Returns the memory used by unread datagrams in the calling thread's namespace: in the sockets
+    on a `port`, or else in all. This is slow, because the kernel scans the whole machine's table of
+    UDP sockets."""
+    with open("/proc/thread-self/net/udp") as sockets:
         rows = [row.split() for row in sockets.readlines()[1:]]
-        waiting = 0
-        for row in rows:
-            local_port = int(row[1].partition(":")[2], 16)
-            if port in (None, local_port):
-                waiting += int(row[4].partition(":")[2], 16)  # the column rx_queue
-        return Namespace(snmp.read(*files), parse_devices(devices.read()), waiting)
+    waiting = 0
+    for row in rows:
+        local_port = int(row[1].partition(":")[2], 16)
+        if port in (None, local_port):
+            waiting += int(row[4].partition(":")[2], 16)  # the column rx_queue
+    return waiting

@@ -20,10 +20,11 @@ def read(*files: str) -> Counts:
     return counts
 
 
-def read_udp() -> dict[str, int]:
-    """Returns the UDP counters of the calling thread's namespace, twice as fast as `read`."""
+def read_protocols(*protocols: str) -> Counts:
+    """Returns only these protocols' counters of /proc/net/snmp, twice as fast as `read`."""
+    prefixes = tuple(f"{protocol}:" for protocol in protocols)
     with open("/proc/thread-self/net/snmp") as opened:
-        return parse("".join(line for line in opened if line.startswith("Udp:")))["Udp"]
+        return parse("".join(line for line in opened if line.startswith(prefixes)))
 
 
 def parse(text: str) -> Counts:
