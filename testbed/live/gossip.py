@@ -254,6 +254,7 @@ class Gossip:
     def counts(self) -> pd.DataFrame:
         """Returns the agents' packet counts for each router and each link between routers, sampled
         once per round and at the time of the call. A packet counts even if the next link loses it.
+        To limit the memory use, samples that are over 1,000 rounds old may be several rounds apart.
 
         | Column | Meaning |
         |---|---|

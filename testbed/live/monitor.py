@@ -1,7 +1,7 @@
 """Records the counters and the agents' events of a live session as time passes.
 
 The monitor reads all counters once per round, and when a multicast starts or has reached every
-host. It limits the number of records that it keeps per run, so gossip can continue for hours.
+host. It limits the records and samples that it keeps, so gossip can continue for hours.
 
 In real time, a background thread does this work. Virtual time passes only in the monitor's `wait`
 methods, which do the same work after each step. There, each start of runs, fault and change of the
@@ -45,6 +45,7 @@ from testbed.experiment.programs import catalog
 from testbed.live import interrupts
 from testbed.live.changes import Change, ChangeListener
 from testbed.live.impairments import Direction
+from testbed.live.samples import RECENT_SAMPLES, Lateness, Sample, append_round
 from testbed.live.saving.description import Description
 from testbed.live.saving.load import Load
 from testbed.live.saving.recorded_faults import convert_to_faults
@@ -76,24 +77,6 @@ _TIMED_EVENTS = [Event[kind] for _, kinds in health.LATENESS_CHECKS.values() for
 """The events whose lateness is checked. The `value` of their records is that lateness in ns."""
 
 
-class Sample(NamedTuple):
-    """One reading of all counters, and the agents' lateness since the previous reading."""
-
-    time_ns: int
-    """The middle of the reading."""
-    load: Load
-    by_run: Mapping[int, Load]
-    """The counts by run number. Empty if the counters cannot tell runs apart."""
-    events: int
-    """The number of timed events (rounds, receipts and starts) since the previous sample."""
-    late_events: int
-    worst_late_s: float
-    counter_error: str = ""
-    """Why the counts in `by_run` are too low. Empty if they are correct."""
-    began_ns: int = 0
-    """The start of the reading. Packets that were forwarded after it may be missing."""
-
-
 class DetectorReport(NamedTuple):
     """A report by the failure detector of `node` that `other` has failed or has rejoined."""
 
@@ -118,7 +101,8 @@ class Run:
     alive: frozenset[int]
     """The live nodes. The set is no longer updated once the run has an `end`."""
     samples: list[Sample]
-    """A sample from the run's start, and one per round until the run is stopped."""
+    """A sample from the run's start, and one per round until the run is stopped. `append_round`
+    discards some of the old ones."""
     end: Sample | None = None
     """The first sample after the last live host received the rumor, or after the run's stop."""
     closed: Sample | None = None
@@ -205,6 +189,7 @@ class Monitor:
         self._pause_factor = 0 if session.virtual_time_fleet else _PAUSE_FACTOR
         self.session, self._listener = session, listener
         self.round_s = round_s = order.round_s
+        self._late_limit_s = health.MAX_LATE_SHARE * round_s
         self.injector = FaultInjector(session, (), Timeline((), (), {}, {}, {}), round_s)
         self.changes = [*listener.at_start]
         self._changes_recorded_ns = self.session.now_ns()
@@ -223,10 +208,12 @@ class Monitor:
         self._unsampled_late_ns: list[NDArray[Any]] = []
         """The lateness of the events that were read since the last sample."""
         self._offsets: dict[Path, int] = {}
+        self._lateness = Lateness()
         self._all_samples: list[Sample] = []
+        """The recent samples, also those between rounds, and the older ones that may end a run."""
         self._closed = threading.Event()
         self.samples = [self.sample()]
-        """One sample per round. `_all_samples` also has those that were taken in between."""
+        """One sample per round. `append_round` discards some of the old ones."""
         self._recorder = Recorder(session.layout.graph, session.nodes_with_counters, round_s)
         self._recorder.add(self.samples[0].time_ns, self.samples[0].load)
         self._round_ns = round(round_s * 1e9)
@@ -466,7 +453,10 @@ class Monitor:
             counts, by_run = self.session.read_counters(), self.session.read_by_run()
             time_ns = (before_ns + self.session.now_ns()) // 2
             self.read_traces()
-            lateness, run_loads = self._summarize_lateness(), {}
+            late_s = np.concatenate([np.empty(0), *self._unsampled_late_ns]) / 1e9
+            self._unsampled_late_ns.clear()
+            self._lateness = self._lateness.add(time_ns, late_s, self._late_limit_s)
+            run_loads = {}
             gossiping = self.list_gossiping_runs() if self.running else []
             for run in self.running:
                 if by_run is not None:
@@ -476,9 +466,21 @@ class Monitor:
             counter_error = self.session.describe_counter_error()
             load = self._make_load(counts)
             self._all_samples.append(
-                Sample(time_ns, load, run_loads, *lateness, counter_error, before_ns)
+                Sample(time_ns, load, run_loads, self._lateness, counter_error, before_ns)
             )
+            if len(self._all_samples) % RECENT_SAMPLES == 0:
+                self._discard_old_samples()
             return self._all_samples[-1]
+
+    def _discard_old_samples(self) -> None:
+        """Shortens `_all_samples`. A kill can make any arrival the last one of its run, so the
+        first sample after each arrival is kept."""
+        samples = self._all_samples
+        kept = {*range(len(samples) - RECENT_SAMPLES, len(samples))}
+        for run in self.running:
+            for time_ns in {*self.session.arrivals_ns[run.number].values()}:
+                kept.add(bisect(samples, time_ns, key=attrgetter("began_ns")))
+        self._all_samples = [each for index, each in enumerate(samples) if index in kept]
 
     def sample_rounds(self, rounds: float) -> list[Sample]:
         """Samples the counters now and at even intervals for `rounds` rounds, once per round if
@@ -527,38 +529,27 @@ class Monitor:
     def describe_lateness(self, first: Sample, last: Sample) -> str:
         """Describes how late the agents were between two samples. Returns "" unless they were so
         late that an experiment would mark its run as void (invalid)."""
-        samples = self._select_samples(first, last)
-        late = sum(each.late_events for each in samples)
-        if 100 * late <= sum(each.events for each in samples):  # the limit applies to the p99
+        before, after = first.lateness, last.lateness
+        late = after.late_events - before.late_events
+        if 100 * late <= after.events - before.events:  # the limit applies to the p99
             return ""
-        worst_s = max(each.worst_late_s for each in samples)
-        limit_s = health.MAX_LATE_SHARE * self.round_s
+        worst_s, limit_s = after.find_worst_s(before), self._late_limit_s
         return f"agents were up to {worst_s * 1e3:.1f} ms late, limit {limit_s * 1e3:g} ms"
 
     def describe_silence(self, first: Sample, last: Sample) -> str:
         """Returns a message if, at the sample `last`, the agents have recorded no event for over
         two rounds; otherwise "". Stalled agents record their lateness only when they resume."""
-        samples = self._select_samples(first, last)
-        last_event_ns = max([first.time_ns, *(each.time_ns for each in samples if each.events)])
+        last_event_ns = max(first.time_ns, last.lateness.last_event_ns)
         rounds = (last.time_ns - last_event_ns) / self._round_ns
         return f"agents are {rounds:.0f} rounds late" if rounds > 2 else ""
 
     def find_sample(self, time_s: float) -> Sample:
-        """Returns the last sample that is at most `time_s` seconds after the first one."""
+        """Returns the last sample that is at most `time_s` seconds after the first one. It must be
+        among the `RECENT_SAMPLES`."""
         with self.lock:
-            return self._all_samples[
-                self._find_index_after(self._all_samples[0].time_ns + round(time_s * 1e9)) - 1
-            ]
-
-    def _select_samples(self, first: Sample, last: Sample) -> list[Sample]:
-        """Returns the samples after `first`, up to and including `last`."""
-        with self.lock:
-            start = self._find_index_after(first.time_ns)
-            return self._all_samples[start : self._find_index_after(last.time_ns)]
-
-    def _find_index_after(self, time_ns: int) -> int:
-        """Returns the index of the first sample after a time."""
-        return bisect(self._all_samples, time_ns, key=attrgetter("time_ns"))
+            time_ns = self.samples[0].time_ns + round(time_s * 1e9)
+            index = bisect(self._all_samples, time_ns, key=attrgetter("time_ns"))
+            return self._all_samples[index - 1]
 
     def read_traces(self) -> None:
         """Reads the agents' new records, and adds them to their runs and to `datagrams`."""
@@ -583,14 +574,6 @@ class Monitor:
             for path, size in self._offsets.items():
                 if size // _FREED_BYTES > earlier_offsets.get(path, 0) // _FREED_BYTES:
                     _free_trace_prefix(path, size - size % _FREED_BYTES)
-
-    def _summarize_lateness(self) -> tuple[int, int, float]:
-        """Returns the number of timed events since the last sample, the number of late ones, and
-        the worst lateness in seconds."""
-        late_s = np.concatenate([np.empty(0), *self._unsampled_late_ns]) / 1e9
-        self._unsampled_late_ns.clear()
-        late = int((late_s >= health.MAX_LATE_SHARE * self.round_s).sum())
-        return len(late_s), late, float(late_s.max(initial=0))
 
     def _extract_detector_reports(self, piece: collector.Piece) -> Iterator[DetectorReport]:
         records, hosts, _ = piece
@@ -647,7 +630,7 @@ class Monitor:
         self._recorder.add(sample.time_ns, sample.load)
         self.record_changes()
         for samples in (self.samples, *(run.samples for run in self.running)):
-            samples.append(sample)
+            append_round(samples, sample, self._round_ns)
         pause_end_ns = sample.time_ns + self._pause_factor * (time.thread_time_ns() - began_ns)
         self._next_sample_ns += (
             (pause_end_ns - self._next_sample_ns) // self._round_ns + 1

@@ -13,8 +13,9 @@ import pandas as pd
 from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus, WaitLimit
 from testbed.live import notices
 from testbed.live.gossip_settings import check_positive
-from testbed.live.monitor import Run, Sample
+from testbed.live.monitor import Run
 from testbed.live.run_controller import RunController
+from testbed.live.samples import Sample
 from topologies.formats.wiring import abbreviate_distinct_names
 
 

@@ -4,7 +4,7 @@ and the load of each level of a hierarchy."""
 import time
 from collections import Counter
 from collections.abc import Iterator
-from itertools import chain, islice
+from itertools import chain
 
 lazy import pandas as pd
 
@@ -89,10 +89,10 @@ def format_spread_rows(spread: Spread) -> Iterator[str]:
     rumor.monitor.reopen(run)  # a complete rumor is incomplete again if a host has restarted
     table = _SpreadTable(spread)
     yield table.format_row(*table.headings)
-    next_sample, is_skipping = 1, False
+    printed_ns, is_skipping = run.samples[0].time_ns, False
     since, earlier_packets = 0.0, 0
     for _ in chain(rumor.poll_until_done(), [None]):  # one more pass prints the last samples
-        new_samples = run.samples[next_sample:]
+        new_samples = [each for each in [*run.samples] if each.time_ns > printed_ns]
         for sample in new_samples:
             until, packets = run.round_of(sample.time_ns), run.core_packets(sample)
             if until >= spread.rounds:
@@ -104,7 +104,7 @@ def format_spread_rows(spread: Spread) -> Iterator[str]:
                 yield table.format_round(f"{until:.0f}", since, until, packets - earlier_packets)
             elif not is_skipping:
                 yield table.format_row("...")
-            next_sample += 1
+            printed_ns = sample.time_ns
             is_skipping = not is_shown
             since, earlier_packets = until, packets
         if new_samples and is_skipping and rumor.is_cut_off():
@@ -137,14 +137,15 @@ def format_detector_rows(controller: RunController) -> Iterator[str]:
     `_DETECTOR_ROUNDS` without a change."""
     # `order` has the settings with which the agents were started.
     monitor, round_s = controller.monitor, controller.order.round_s
-    run, printed_rounds = monitor.running[-1], 0
+    run, printed_ns = monitor.running[-1], 0
     latest: set[tuple[int, int]] = set()
     last_change_s = time.monotonic()
     while time.monotonic() - last_change_s < _DETECTOR_ROUNDS * round_s:
         monitor.check()
         # A conviction is a pair of a reporting node and a node that it considers dead.
-        new_rounds = islice(monitor.replay_convictions(run), printed_rounds, None)
-        for since_ns, until_ns, convictions in new_rounds:
+        for since_ns, until_ns, convictions in monitor.replay_convictions(run):
+            if until_ns <= printed_ns:
+                continue
             prefix = f"round {run.round_of(until_ns):.0f}"
             changes = [each for each in monitor.changes if since_ns < each.time_ns <= until_ns]
             if changes:
@@ -152,7 +153,7 @@ def format_detector_rows(controller: RunController) -> Iterator[str]:
             if convictions != latest:
                 yield f"{prefix}: {_format_convictions(controller, convictions)}"
                 last_change_s = time.monotonic()
-            printed_rounds += 1
+            printed_ns = until_ns
             latest = set(convictions)
         state = monitor.compute_fault_state(run)
         unreachable = {

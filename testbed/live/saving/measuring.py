@@ -28,8 +28,9 @@ from testbed.experiment.probes import protocol_traits
 from testbed.experiment.programs import catalog
 from testbed.experiment.settings import MAX_HORIZON_ROUNDS, RunSettings, gossips_forever
 from testbed.live import notices, pace
-from testbed.live.monitor import MAX_RECORDS, SILENT_ROUNDS, Run, Sample, select_records_between
+from testbed.live.monitor import MAX_RECORDS, SILENT_ROUNDS, Run, select_records_between
 from testbed.live.run_controller import RunController
+from testbed.live.samples import Sample
 from testbed.live.saving import recorded_faults, saved_cells
 from testbed.live.saving.description import Description
 from testbed.live.saving.measurement import Measurement

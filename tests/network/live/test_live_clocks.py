@@ -153,6 +153,24 @@ def test_a_multicast_ends_at_the_instant_of_its_last_arrival(start_network) -> N
     assert gossip.counts()["time_s"].max() == pytest.approx(spread.seconds + 10)
 
 
+def test_a_late_kill_ends_a_multicast_at_its_last_arrival(start_network, monkeypatch) -> None:
+    """The monitor has discarded most samples of that time."""
+
+    def measure() -> tuple[int | None, int]:
+        gossip = net.start_gossip("push", seed=1)
+        gossip.partition("h4")
+        spread = gossip.multicast("h1")
+        gossip.wait(rounds=60)
+        gossip.kill("h4")
+        return spread.core_packets, len(get_gossip_state(gossip).controller.monitor._all_samples)
+
+    net = start_network("two_subnets", nodes=4, clock="skip")
+    packets, samples = measure()
+    monkeypatch.setattr("testbed.live.monitor.RECENT_SAMPLES", 10)
+    packets_after_discarding, kept_samples = measure()
+    assert packets_after_discarding == packets and kept_samples < 25 < samples
+
+
 def test_other_traffic_meets_random_loss(start_network) -> None:
     net = start_network("two_subnets", nodes=4, loss_ratio=0.5, clock="skip")
     sender = net.socket("h1")
