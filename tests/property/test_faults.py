@@ -83,7 +83,8 @@ class Played:
         self.player = SimulatedFaultInjector(
             simulation, drawing.faults, self.timeline, seed=seed, source=self.timeline.sources[0]
         )
-        self.whole = self.player.play(int(HORIZON * 1e9))
+        self.player.begin()
+        self.whole = self.player.play_on(int(HORIZON * 1e9))
         self.end_ns = simulation.now_ns
         self.records, self.hosts = simulation.recorder.finish()
         self.reached = simulation.infected

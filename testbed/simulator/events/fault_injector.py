@@ -63,15 +63,6 @@ class SimulatedFaultInjector:
             if fault.profile is not None
         }
 
-    def play(self, horizon_ns: int) -> bool:
-        """Begins the faults and runs the simulation until all correct nodes have the multicast and
-        no more nodes will come back. Returns true then.
-
-        Otherwise it ends at the horizon and returns false.
-        """
-        self.begin()
-        return self.play_on(horizon_ns)
-
     def play_on(self, horizon_ns: int) -> bool:
         """Continues a begun run until all correct nodes have the multicast and no more nodes will
         come back. Returns false if it reaches `horizon_ns` first."""

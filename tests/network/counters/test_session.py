@@ -181,8 +181,9 @@ def test_losses_before_a_trial_count_and_losses_during_it_do_not(
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         refuse(session, 3)
         before = refused(session)
-        with session.trial():
-            refuse(session, 4)
+        session.mark_losses()
+        refuse(session, 4)
+        session.discard_losses()
         assert 0 < before < refused(session)
         (complaint,) = session.finish().errors
     assert complaint.startswith(f"s1 to r1: {before} datagrams were lost")

@@ -27,7 +27,9 @@ def infected(rows: tuple[Row, ...]) -> tuple[int, int]:
         seed=1,
         round_s=ROUND_S,
     )
-    SimulatedFaultInjector(simulation, [fault], timeline, seed=1, source=0).play(HORIZON_S * 10**9)
+    injector = SimulatedFaultInjector(simulation, [fault], timeline, seed=1, source=0)
+    injector.begin()
+    injector.play_on(HORIZON_S * 10**9)
     return simulation.infected, simulation.now_ns // 10**6
 
 
