@@ -24,6 +24,7 @@ from testbed.emulator.network.nodes import Node
 from testbed.emulator.network.tclinks import TCLink
 from testbed.emulator.routing import neighbour_tables
 from testbed.errors import LabError, UsageError
+from testbed.experiment.plan.virtual_time import explain_other_traffic
 from testbed.live import notices, virtual_time
 from testbed.live.layout import flatten_nodes, read_layout
 from testbed.live.network_state import (
@@ -259,7 +260,7 @@ class Network(InstrumentedNetwork):
             if self.graph is not None:
                 state.links.reshape_ports({})  # applies the graph's impairments, unchanged
                 if state.links.clock == "skip":
-                    self._forbid_commands(virtual_time.explain_other_traffic(self.graph))
+                    self._forbid_commands(explain_other_traffic(self.graph))
             if self._loss_to_add:
                 hosts = {host.name for host in state.list_end_hosts()}
                 has_links = state.links.add_cable_loss(

@@ -27,7 +27,6 @@ lazy from testbed.live.saving.description import Description, apply_impairments
 lazy from testbed.records import collector
 lazy from testbed.verdicts import assumptions
 lazy from topologies.graph import Graph, Impairment
-lazy from topologies.links import impairment_effects
 
 _USER_QUEUE = "a queue that tc has set"
 
@@ -113,17 +112,6 @@ class GossipChecks:
         return problem and (
             f'clock="skip" ignores rate and queue limits, but {problem}; use clock="real"'
         )
-
-
-def explain_other_traffic(graph: Graph) -> str:
-    """Returns why hosts must not run commands or open sockets; empty if they may."""
-    has_delays = impairment_effects.any_has_effect(graph.impairments(), "delays")
-    if not (has_delays or virtual_time.has_link_limits(graph)):
-        return ""
-    return (
-        'with clock="skip", delays and rates apply only to the gossip, so commands and sockets '
-        'would get wrong results; use clock="real"'
-    )
 
 
 def _find_protocol_need(order: StartCommand, links: LinkImpairments) -> str:

@@ -71,6 +71,17 @@ def has_link_limits(graph: Graph) -> bool:
     return any(getattr(link, name) for link in graph.impairments() for name in _LIMITS)
 
 
+def explain_other_traffic(graph: Graph) -> str:
+    """Returns why hosts must not run commands or open sockets in virtual time; "" if they may."""
+    has_delays = impairment_effects.any_has_effect(graph.impairments(), "delays")
+    if not (has_delays or has_link_limits(graph)):
+        return ""
+    return (
+        'with clock="skip", delays and rates apply only to the gossip, so commands and sockets '
+        'would get wrong results; use clock="real"'
+    )
+
+
 def find_link_need(graph: Graph) -> str:
     """Returns the feature of a network's links that needs real time; "" if none does. Rates and
     queue limits are not considered."""

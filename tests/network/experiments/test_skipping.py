@@ -10,8 +10,10 @@ import testbed
 from testbed import experiment
 from testbed.analysis import metrics
 from testbed.emulator.hosts import hang_detector
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.lab import attach
 from testbed.emulator.shaping import hashed_loss, nftables, shaper
-from testbed.errors import Notice
+from testbed.errors import Notice, UsageError
 from testbed.errors import TestbedError as Error
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -19,6 +21,7 @@ from testbed.records.tables import RunTables
 from testbed.runner import emulation, simulation
 from testbed.runner.validation.entry import validate
 from testbed.summary.notes import list_texts
+from topologies import catalog
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab, pytest.mark.long]
 
@@ -155,6 +158,18 @@ def test_a_kernel_that_cannot_hash_still_skips_and_says_so(tmp_path, monkeypatch
     with pytest.warns(Notice, match="lacks the module nft_hash"):
         tables = run(tmp_path, "latency", "loss_ratio=0.5", "repeats=2")
     assert tables.health["ok"] and tables.manifest["boots"][0]["random_loss"]
+
+
+def test_attach_is_rejected_if_its_packets_would_miss_a_delay(tmp_path):
+    (first := tmp_path / "first").mkdir()
+    with Session(catalog.build("two_subnets", hosts=2), ["push"], first, clock="skip"):
+        assert attach._look_up_host(None, "h1")
+    graph = catalog.build("two_subnets", hosts=2, level1={"delay_ms": 5})
+    with (
+        Session(graph, ["push"], tmp_path, clock="skip"),
+        pytest.raises(UsageError, match="delays and rates apply only to the gossip"),
+    ):
+        attach._look_up_host(None, "h1")
 
 
 def test_a_wrong_loss_is_noticed(tmp_path, monkeypatch):
