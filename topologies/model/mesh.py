@@ -10,8 +10,6 @@ import math
 from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
-from fractions import Fraction
-from itertools import accumulate, pairwise
 
 from agents.options import LISTED, suggest_names
 from topologies.links.impairments import PERFECT, Impairment
@@ -19,6 +17,7 @@ from topologies.model.core_setting import parse_core_names
 from topologies.model.elements import Edge, Router
 from topologies.model.errors import GraphError
 from topologies.model.next_hops import compute_link_cost
+from topologies.model.weights import divide_in_proportion
 from topologies.parameters.signature import Metric, Sizes, sizes
 
 MOST_ROUTERS = 2000
@@ -157,11 +156,7 @@ def _check_mesh(mesh: Mesh) -> None:
 def distribute_hosts(
     mesh: Mesh, hosts: int | None, hosts_per_subnet: Sizes | None
 ) -> list[tuple[Site, int]]:
-    """Returns each site that gets hosts, with its number of hosts. Raises GraphError.
-
-    The running sum of the weights is rounded, so that few hosts are spread over many sites: 2 hosts
-    on 4 equal sites are at the first and the third.
-    """
+    """Returns each site that gets hosts, with its number of hosts. Raises GraphError."""
     sites = [Site(router.name) for router in mesh.routers] if mesh.sites is None else mesh.sites
     fixed = [site.hosts for site in sites if site.hosts is not None]
     if 0 < len(fixed) < len(sites):
@@ -174,14 +169,12 @@ def distribute_hosts(
                 raise GraphError(
                     f"site {site.router}: weight {site.weight}; use a non-negative number"
                 )
-        sums = [*accumulate((Fraction(site.weight) for site in sites), initial=Fraction(0))]
-        if not sums[-1]:
+        if not any(site.weight for site in sites):
             raise GraphError(
                 "no site has a weight above 0, so no router has hosts; set a positive weight"
             )
         hosts = (mesh.hosts or 4 * len(sites)) if hosts is None else hosts
-        ends = [math.floor(hosts * each / sums[-1] + Fraction(1, 2)) for each in sums]
-        numbers = [stop - start for start, stop in pairwise(ends)]
+        numbers = divide_in_proportion(hosts, [site.weight for site in sites])
     return [(site, number) for site, number in zip(sites, numbers, strict=True) if number]
 
 

@@ -1,6 +1,6 @@
-"""Fills in the topology parameters that only some cells were given: the impairments of a level, and
-the `branches` of a hierarchy. Otherwise a cell with `level1` would get the same label in tables as
-one without it."""
+"""Fills in the topology parameters that only some cells were given: the impairments of a level,
+`weights`, and the `branches` of a hierarchy. Otherwise a cell with `level1` would get the same
+label in tables as one without it."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -30,6 +30,10 @@ def fill_in_parameters(
     for level in find_levels(parameters):
         for row in (row for row, given in cells if level not in given):
             row.setdefault(name_setting(level), "")
+    weighted = {row.get("topology") for row, given in cells if "weights" in given}
+    for row, given in cells:
+        if "weights" not in given and row.get("topology") in weighted:
+            row.setdefault(name_setting("weights"), "")
     hierarchies = [(row, given) for row, given in cells if row.get("topology") == "hierarchy"]
     if not any("branches" in given and "depth" not in given for _, given in hierarchies):
         return

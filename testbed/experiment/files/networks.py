@@ -10,12 +10,10 @@ import re
 import warnings
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from fnmatch import fnmatchcase
 from functools import lru_cache, wraps
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
-from agents.options import suggest_names
 from testbed.errors import Notice
 from testbed.experiment.files import spreadsheet, text
 from topologies import catalog
@@ -30,6 +28,7 @@ from topologies.graph import (
     Site,
     topology,
 )
+from topologies.model.weights import CONFLICT, parse_weights
 from topologies.parameters.signature import OptionalDomain, Parameter, describe
 
 _Weights = Annotated[
@@ -132,7 +131,7 @@ def _make_builder(
     @wraps(build)
     def check_and_build(**values: Any) -> Graph:
         if values.get("weights") and values.get("hosts_per_subnet"):
-            raise GraphError("weights and hosts_per_subnet both place the hosts; remove one")
+            raise GraphError(CONFLICT)
         return replace(build(**values), assumptions=tuple(notes))
 
     return check_and_build
@@ -140,16 +139,7 @@ def _make_builder(
 
 def _apply_weights(mesh: Mesh, weights: str) -> list[Site]:
     sites = {site.router: site for site in mesh.sites or ()}
-    for part in filter(str.strip, re.split("[,;]", weights)):
-        match = re.fullmatch(r"\s*(.+?)\s*=\s*(\d*\.?\d+)\s*", part)
-        if not match:
-            raise GraphError(f"weights: {part.strip()!r}: write router=number, separated by commas")
-        chosen = [
-            router.name
-            for router in mesh.routers
-            if fnmatchcase(router.name, match[1]) or fnmatchcase(router.title, match[1])
-        ]
-        if not chosen:
-            raise GraphError(f"weights: no router {match[1]!r}; {suggest_names(match[1], sites)}")
-        sites |= {name: replace(sites[name], weight=float(match[2])) for name in chosen}
+    titles = {router.name: router.title for router in mesh.routers}
+    for name, weight in parse_weights(weights, titles, "router").items():
+        sites[name] = replace(sites[name], weight=weight)
     return [*sites.values()]

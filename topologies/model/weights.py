@@ -1,0 +1,76 @@
+"""The setting `weights`, which divides the hosts among the subnets in proportion: "s1=1,s2=3"."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Mapping, Sequence
+from fnmatch import fnmatchcase
+from fractions import Fraction
+from itertools import accumulate, pairwise
+from typing import Annotated
+
+from agents.options import suggest_names
+from topologies.model.errors import GraphError
+from topologies.parameters.signature import OptionalDomain
+
+Weights = Annotated[
+    str,
+    OptionalDomain(
+        help="relative number of hosts in each subnet (default 1), by its name or its router's, "
+        "such as s1=1,s2=3 or edge1*=2"
+    ),
+]
+CONFLICT = "weights and hosts_per_subnet both place the hosts; remove one"
+
+
+def parse_weights(text: str, aliases: Mapping[str, str], noun: str) -> dict[str, float]:
+    """Returns the weight of each subnet or router (the `noun`) that `text` selects. `aliases` maps
+    the name of each one to a second name. Raises GraphError."""
+    weights: dict[str, float] = {}
+    for part in filter(str.strip, re.split("[,;]", text)):
+        match = re.fullmatch(r"\s*(.+?)\s*=\s*(-?\d*\.?\d+)\s*", part)
+        if not match:
+            raise GraphError(f"weights: {part.strip()!r}: write {noun}=number, separated by commas")
+        pattern, weight = match[1], float(match[2])
+        if not 0 <= weight < math.inf:
+            raise GraphError(f"weights: {part.strip()!r}: use a positive number")
+        chosen = [
+            name
+            for name, alias in aliases.items()
+            if fnmatchcase(name, pattern) or fnmatchcase(alias, pattern)
+        ]
+        if not chosen:
+            raise GraphError(f"weights: no {noun} {pattern!r}; {suggest_names(pattern, aliases)}")
+        weights |= dict.fromkeys(chosen, weight)
+    return weights
+
+
+def divide_in_proportion(hosts: int, weights: Sequence[float]) -> list[int]:
+    """Returns the number of hosts for each weight. The running sum of the weights is rounded, so
+    that few hosts are spread widely: with 4 equal weights, 2 hosts go to the first and the
+    third."""
+    sums = [*accumulate(map(Fraction, weights), initial=Fraction(0))]
+    ends = [math.floor(hosts * each / sums[-1] + Fraction(1, 2)) for each in sums]
+    return [stop - start for start, stop in pairwise(ends)]
+
+
+def size_subnets(hosts: int, text: str, routers: Mapping[str, str]) -> dict[str, int]:
+    """Returns the number of hosts in each subnet. `routers` maps each subnet to its router. Raises
+    GraphError if a subnet would be empty, because the later ones would then get other names."""
+    weights = dict.fromkeys(routers, 1.0) | parse_weights(text, routers, "subnet")
+    smallest = min(weights, key=weights.__getitem__)
+    if not weights[smallest]:
+        raise GraphError(
+            f"weights: {smallest} has the weight 0, but each subnet needs a host; use a positive "
+            "number"
+        )
+    sizes = dict(zip(weights, divide_in_proportion(hosts, [*weights.values()]), strict=True))
+    for subnet, size in sizes.items():
+        if not size:
+            enough = math.ceil(sum(weights.values()) / weights[smallest])
+            raise GraphError(
+                f"hosts = {hosts}: weights = {text} leaves {subnet} without a host; use {enough} "
+                "or more, or raise its weight"
+            )
+    return sizes
