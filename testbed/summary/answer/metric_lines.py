@@ -33,7 +33,7 @@ from testbed.evaluation.rows.load_metric import (
     is_core_idle,
     needs_busiest_router,
 )
-from testbed.experiment.expect.metric_traits import PERCENTILES
+from testbed.experiment.expect.metric_traits import CORE_TOTALS, PERCENTILES
 from testbed.spelling import join_or_count
 from testbed.summary.answer import result_words
 
@@ -60,6 +60,8 @@ def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
             amount = f"about {amount}" if mean.has_too_few_runs else amount
             omission = describe_omission(measure, row)
             subject = f"{name} of all deliveries" if name in PERCENTILES else f"the mean of {name}"
+            if name in CORE_TOTALS.values():  # the user may have chosen it by its other name
+                subject = "the mean load"
             yield f"{subject} was {amount}" + (f", which {omission}" if omission else "")
             yield from percentile_entries.explain_missing_intervals(name, [row])
 

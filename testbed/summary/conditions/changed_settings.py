@@ -55,8 +55,16 @@ def find_changed_settings(
     values: dict[str, list[str]] = {}
     for manifest in manifests:
         for key, text in _read_settings(manifest):
-            if _normalize_key(key) not in shown and text not in values.setdefault(key, []):
-                values[key].append(text)
+            name = _normalize_key(key)
+            # A varied field, such as `access.delay_ms`, replaces that field of `access`.
+            fields = [
+                field
+                for field in text.split(",")
+                if f"{name} {field.partition('=')[0].strip()}" not in shown
+            ]
+            rest = ",".join(fields)
+            if fields and name not in shown and rest not in values.setdefault(key, []):
+                values[key].append(rest)
     return {key: _shorten_value(" or ".join(texts)) for key, texts in values.items()}
 
 
