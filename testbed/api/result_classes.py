@@ -90,12 +90,18 @@ class _StoredResult:
 
     run_dir: Path
 
-    def report(self, file: str | Path | None = None, *, metrics: str | Iterable[str] = ()) -> Path:
+    def report(
+        self,
+        file: str | Path | None = None,
+        *,
+        metrics: str | Iterable[str] = (),
+        by: str | None = None,
+    ) -> Path:
         """Writes one HTML page with verdicts, plots and animations, and returns its path.
 
         The default is `report.html` in `run_dir`. Use `NAME.gif` to export an animation instead,
         and `NAME.csv`, `.md`, `.tex` or `.txt` to export the table. `metrics` selects the table's
-        columns.
+        columns. `by="router"` or `by="level"` tabulates the load of each router or level.
         """
         from testbed.api import call_arguments
         from testbed.reports import html
@@ -106,7 +112,7 @@ class _StoredResult:
                 loaded = []
             path = None if file is None else call_arguments.check_path("file", file)
             chosen = call_arguments.check_strings("metrics", metrics)
-            return html.write(self.run_dir, path, chosen, loaded=loaded)
+            return html.write(self.run_dir, path, chosen, by=by or "", loaded=loaded)
 
     def _tables(self) -> list[RunTables]:
         raise NotImplementedError
@@ -384,15 +390,21 @@ class Result(_ResultWithVerdicts):
         with _reword_errors():
             return _test_later_claims(self.run_dir, [self], claims, more)[0]
 
-    def show(self, *, details: bool = False) -> None:
+    def show(self, *, details: bool = False, by: str | None = None) -> None:
         """Prints the summary, the table, the verdicts and the paths, as `testbed run` does.
-        `details` adds the reason for each verdict, and details of the network."""
-        from testbed import spelling
+        `details` adds the reason for each verdict, and details of the network. With `by="router"`
+        or `by="level"`, it prints the load of each router or level instead."""
+        from testbed.reports.export import router_table
         from testbed.reports.plots import figures
+        from testbed.reports.terminal.console import Terminal
         from testbed.reports.terminal.outcome import Outcome
         from testbed.runner.stored.stored_outcome import adapt_to_script
         from testbed.summary.notes import Note, list_screen_texts
 
+        if by:
+            with _reword_errors(), spelling.in_python():
+                tables = router_table.load(self.run_dir, by, loaded=self._tables())
+                return router_table.show(Terminal(), tables, details=details)
         manifest, health = self.tables.manifest, dict(self.tables.health)
         drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
         ranked = figures.sort_plot_names(drawn, self._tables(), self.verdicts) if drawn else []

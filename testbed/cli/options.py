@@ -136,6 +136,13 @@ def seed_option(default: int | None = None) -> Callable[[Any], Any]:
     )
 
 
+by_option = click.option(
+    "--by",
+    type=click.Choice(["router", "level"]),
+    help="Tabulate the load of each router or level. --metric selects its unit.",
+)
+
+
 def metric_option(help: str) -> Callable[[Any], Any]:
     return click.option(
         "--metric",

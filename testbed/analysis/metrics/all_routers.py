@@ -13,10 +13,12 @@ from testbed.records.tables import RunTables
     unit="packets per period and run",
     of="batch",
     words="router load",
+    head="packets per round, sum of all routers",
+    shown_as="packet{s} per round summed over all routers",
     axis_unit="packets per round",
 )
 def router_packets_per_round(tables: RunTables) -> pd.Series[float]:
-    """Packets forwarded, summed over all routers; `--hue router` plots each router separately.
+    """Packets forwarded, summed over all routers; `testbed show --by router` lists each router.
 
     Missing for older runs, and outside `window_rounds`.
     """
@@ -24,7 +26,12 @@ def router_packets_per_round(tables: RunTables) -> pd.Series[float]:
 
 
 @metric(
-    unit="bytes per period and run", of="batch", words="router load", axis_unit="bytes per round"
+    unit="bytes per period and run",
+    of="batch",
+    words="router load",
+    head="bytes per round, sum of all routers",
+    shown_as="byte{s} per round summed over all routers",
+    axis_unit="bytes per round",
 )
 def router_bytes_per_round(tables: RunTables) -> pd.Series[float]:
     """Bytes of the packets in `router_packets_per_round`, including IP headers."""
@@ -35,6 +42,8 @@ def router_bytes_per_round(tables: RunTables) -> pd.Series[float]:
     unit="packets per multicast",
     of="batch",
     words="router load",
+    head="packets per multicast, sum of all routers",
+    shown_as="packet{s} per multicast summed over all routers",
     axis_unit="packets per multicast",
     cost=True,
 )

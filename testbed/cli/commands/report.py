@@ -2,12 +2,21 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import click
 
 from testbed.cli.exits import print_json, say
-from testbed.cli.options import UserPathType, as_json, metric_option, names_of, results_option, runs
+from testbed.cli.options import (
+    UserPathType,
+    as_json,
+    by_option,
+    metric_option,
+    names_of,
+    results_option,
+    runs,
+)
 from testbed.cli.screen import is_standard_output
 from testbed.errors import UsageError
 lazy from testbed.evaluation.stored import result_tables, run_verdicts
@@ -212,6 +221,7 @@ def _write_one_plot(
     "exports the table, and NAME.gif an animation. [default: report.html in the run directory]",
 )
 @metric_option("Show this metric instead of the result's columns")
+@by_option
 @click.option(
     "--runs",
     "per_run",
@@ -227,6 +237,7 @@ def report(
     as_json: bool,
     metrics: tuple[str, ...] = (),
     per_run: bool = False,
+    by: str | None = None,
 ) -> int:
     """Writes a result as an HTML page, or its table as CSV, Markdown, LaTeX or text.
 
@@ -235,14 +246,16 @@ def report(
 
     RUN is named as for `testbed plot`. The default is `latest`.
     """
+    if by and per_run:
+        raise UsageError("--by --runs: choose one of them")
     run_dir = find_result(run, results)
     if is_standard_output(output, as_json):
-        format_text = runs_csv.format_stored_csv if per_run else html.text
+        format_text = runs_csv.format_stored_csv if per_run else partial(html.text, by=by or "")
         click.echo(format_text(run_dir, parse_names(metrics)).encode(), nl=False)
         return 0
     with progress_bar() as progress:
         progress.note("writing the report")
-        file = html.write(run_dir, output, metrics, runs=per_run)
+        file = html.write(run_dir, output, metrics, runs=per_run, by=by or "")
     if as_json:
         print_json({"schema": 1, "run_dir": str(run_dir), "report": str(file)})
     else:

@@ -7,13 +7,21 @@ from pathlib import Path
 import click
 
 from testbed.cli import exits
-from testbed.cli.options import as_json, junit_option, metric_option, results_option, runs
+from testbed.cli.options import (
+    as_json,
+    by_option,
+    junit_option,
+    metric_option,
+    results_option,
+    runs,
+)
 from testbed.cli.screen import details_option, present_sweep
 from testbed.errors import UsageError
 lazy from testbed.experiment.expect.metric_names import parse_names
 lazy from testbed.records import named_result, run_directory
-lazy from testbed.reports.export import table_files
+lazy from testbed.reports.export import router_table, table_files
 lazy from testbed.reports.terminal import summary_screen
+lazy from testbed.reports.terminal.console import Terminal
 lazy from testbed.runner import fast_imports
 lazy from testbed.runner.stored.stored_outcome import read_validation
 
@@ -21,6 +29,7 @@ lazy from testbed.runner.stored.stored_outcome import read_validation
 @click.command()
 @click.argument("run", required=False, shell_complete=runs)
 @metric_option("Show this metric instead of the result's columns")
+@by_option
 @click.option(
     "--expect",
     multiple=True,
@@ -36,6 +45,7 @@ lazy from testbed.runner.stored.stored_outcome import read_validation
 def show(
     run: str | None,
     metrics: Sequence[str],
+    by: str | None,
     expect: Sequence[str],
     details: bool,
     junit: Path | None,
@@ -64,6 +74,10 @@ def show(
         from testbed.records import analysis_cache
         from testbed.runner.stored import stored_outcome
 
+    if by:
+        if expect or junit:
+            raise UsageError(f"--by {by} tests no claims; omit --expect and --junit")
+        return _show_loads(folder, by, metrics, as_json, details)
     if (short := Path(shorten_path(folder))).parent.name:  # the parents must stay in the path
         folder = short
     if (folder / run_directory.SWEEP).is_file():
@@ -81,6 +95,16 @@ def show(
     if not (as_json or details):
         outcome = stored_outcome.adapt_to_script(outcome, tables.manifest.get("script"))
     return exits.present(outcome, as_json, junit)
+
+
+def _show_loads(folder: Path, by: str, metrics: Sequence[str], as_json: bool, details: bool) -> int:
+    tables = router_table.load(folder, by, metrics)
+    if as_json:
+        loads = [*router_table.list_records(tables)]
+        exits.print_json({"schema": 1, "run_dir": str(folder), "loads": loads})
+    else:
+        router_table.show(Terminal(), tables, details=details)
+    return 0
 
 
 def _show_validation(

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from testbed.analysis import metrics
+from testbed.analysis.queries.load import router_groups
 from testbed.evaluation.effects import cheapest_cell, chosen_metrics, compared_measures, row_results
 from testbed.evaluation.effects.compared_measures import Measure
 from testbed.evaluation.rows import (
@@ -69,7 +70,7 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
             for measure, mismatch in zip(measures, mismatches, strict=True):
                 record |= describe_measure(measure, row, mismatch)
             if shown.topic and shown.topic.best is not None:
-                record |= _make_mean_columns("coverage", _find_coverage(row, shown))
+                record |= make_mean_columns("coverage", _find_coverage(row, shown))
             for bound in row.get("bounds", ()):
                 name, number = bound["metric"], 1
                 while f"{name}_bound" in record:  # `--expect` may add bounds on one metric
@@ -132,7 +133,7 @@ def describe_mismatches(measure: Measure, rows: Sequence[Row]) -> str:
 def describe_measure(measure: Measure, row: Row, mismatch: str) -> Record:
     name, mean = measure.figure.metric, replace(measure.figure, factor=1).mean(row)
     if obstacle := measure.obstacle(row) if figures.has_result(row) else "no result":
-        return _make_mean_columns(name, Mean(math.nan, math.nan, math.nan, 0)) | {
+        return make_mean_columns(name, Mean(math.nan, math.nan, math.nan, 0)) | {
             f"{name}_note": obstacle
         }
     until = measure.figure.counted([row]) or measurement_checks.describe_count_end(name, row)
@@ -140,6 +141,7 @@ def describe_measure(measure: Measure, row: Row, mismatch: str) -> Record:
     wait = row.get("late_by_polling", {}).get(name)
     notes = [
         f"counted {until}" if until else "",
+        "the sum over all routers" if name in router_groups.MEASURES else "",
         "a lower bound" if measure.is_lower_bound(row) else "",
         f"of {mean.runs} runs" if is_of_some_runs else "",
         metric_lines.describe_omission(measure, row),
@@ -147,7 +149,7 @@ def describe_measure(measure: Measure, row: Row, mismatch: str) -> Record:
         f"overestimated by up to {wait:.2g}, because hosts are polled" if wait else "",
         mismatch,
     ]
-    return _make_mean_columns(name, mean) | {f"{name}_note": "; ".join(filter(None, notes))}
+    return make_mean_columns(name, mean) | {f"{name}_note": "; ".join(filter(None, notes))}
 
 
 def _find_coverage(row: Row, shown: SummaryFigures) -> Mean:
@@ -159,7 +161,7 @@ def _find_coverage(row: Row, shown: SummaryFigures) -> Mean:
     return mean
 
 
-def _make_mean_columns(name: str, mean: Mean) -> Record:
+def make_mean_columns(name: str, mean: Mean) -> Record:
     return {f"{name}_mean": mean.value, f"{name}_low": mean.low, f"{name}_high": mean.high}
 
 

@@ -28,7 +28,7 @@ from testbed.summary.answer.answer import Answer
 from testbed.summary.conditions import changed_settings, network_line
 from testbed.summary.notes import list_screen_texts
 
-_MARKUPS = {".md": table_formats.format_markdown, ".tex": table_formats.format_latex}
+MARKUPS = {".md": table_formats.format_markdown, ".tex": table_formats.format_latex}
 _WIDTH = 80
 """Of a text file, which must not depend on the terminal in which it was made."""
 
@@ -50,11 +50,11 @@ def format_stored(
         warnings = [
             *stored_claims.describe_later_claims(stored.tables[0]),
             *answer.remarks,
-            *_list_warnings(stored),
+            *list_warnings(stored),
         ]
-        if suffix in _MARKUPS:
+        if suffix in MARKUPS:
             parts = [part for part in _list_document_parts(answer, stored, warnings) if part]
-            texts.append(_MARKUPS[suffix](parts))
+            texts.append(MARKUPS[suffix](parts))
         else:
             texts.append(_render_screen(answer, stored, warnings))
     return "\n".join(texts)
@@ -74,14 +74,20 @@ def _list_document_parts(
         yield from effects_table.list_opening_lines(answer)
     yield from map(effects_table.tabulate, [*answer.tables, *answer.single_cells])
     yield row_settings.format_fixed_settings(stored.rows, stored.swept)
-    yield from (*warnings, *_list_conditions(stored))
+    yield from (*warnings, *list_conditions(stored))
 
 
-def _render_screen(answer: Answer, stored: StoredRows, warnings: Sequence[str]) -> str:
+def make_recording_console() -> Terminal:
+    """Returns a console for a text file, which `export_text` returns."""
     console = Terminal()
     console.file, console.size = io.StringIO(), (_WIDTH, console.height)
     console.is_jupyter = False  # or a notebook would show the text
     console.record = True  # its export has no colours
+    return console
+
+
+def _render_screen(answer: Answer, stored: StoredRows, warnings: Sequence[str]) -> str:
+    console = make_recording_console()
     if stored.origin:
         console.say(", ".join(stored.origin.values()))
     verdict_blocks.show(console, answer, details=True)
@@ -91,19 +97,19 @@ def _render_screen(answer: Answer, stored: StoredRows, warnings: Sequence[str]) 
     for line in warnings:
         console.say(line, indent=effects_table.INDENT)
     console.line()
-    for line in _list_conditions(stored):
+    for line in list_conditions(stored):
         console.say(line, indent=verdict_lines.INDENT)
     return console.export_text()
 
 
-def _list_warnings(stored: StoredRows) -> list[str]:
+def list_warnings(stored: StoredRows) -> list[str]:
     healths = [tables.health for tables in stored.tables]
     reasons = (f"not healthy: {reason}" for health in healths for reason in health["reasons"])
     remarks = (text for health in healths for text in text_tables.list_health_remarks(health))
     return [*dict.fromkeys([*reasons, *remarks])]
 
 
-def _list_conditions(stored: StoredRows) -> list[str]:
+def list_conditions(stored: StoredRows) -> list[str]:
     tables = stored.tables
     manifests = [each.manifest for each in tables]
     changed = changed_settings.format_changed_line(manifests, stored.rows, stored.swept)

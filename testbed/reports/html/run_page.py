@@ -33,13 +33,15 @@ def write(
     metrics: Sequence[str] = (),
     *,
     runs: bool = False,
+    by: str = "",
     loaded: Sequence[RunTables] = (),
 ) -> Path:
     """Writes the report of a run directory to a file, by default into that directory. Returns its
     path. A file that ends in .gif gets the first epidemics as a moving picture, and one that ends
     in .csv, .md, .tex or .txt the table. `metrics` replace the stored choice of columns. With
-    `runs`, the file gets a row of CSV for each run. `loaded` are the result's tables with claims
-    that were stated after the runs.
+    `runs`, the file gets a row of CSV for each run. With `by`, the table has the load of each
+    "router" or "level". `loaded` are the result's tables with claims that were stated after the
+    runs.
 
     Raises `UsageError` for another format or an unknown metric, `RunError` for a run that cannot be
     read, and `ResultsError` if the disk is full.
@@ -47,6 +49,11 @@ def write(
     from testbed.experiment.expect import metric_names
 
     file, metrics = file or run_dir / NAME, metric_names.parse_names(metrics)
+    if by and file.suffix.lower() in (".csv", ".md", ".tex", ".txt"):
+        from testbed.reports.export import router_table
+
+        tables = router_table.load(run_dir, by, metrics, loaded)
+        return _write_file(file, router_table.format_file(tables, file.suffix.lower()))
     if runs:
         from testbed.reports.export import runs_csv
 
@@ -66,13 +73,13 @@ def write(
     if file.suffix.lower() == ".gif":
         from testbed.reports.html import gif, run_content
 
-        if metrics:
-            raise UsageError(f"{file}: an animation cannot show metrics; omit them")
+        if metrics or by:
+            raise UsageError(f"{file}: an animation cannot show metrics or a table; omit them")
         return _write_file(file, gif.render_gif(run_content.load_content(run_dir)[0]))
     _refuse_other_format(
         file, ".html for the page, .gif for an animation, or .csv, .md, .tex or .txt for the table"
     )
-    return _write_file(file, text(run_dir, metrics, loaded=loaded))
+    return _write_file(file, text(run_dir, metrics, loaded=loaded, by=by))
 
 
 def _refuse_other_format(file: Path, suffixes: str) -> None:
@@ -81,16 +88,21 @@ def _refuse_other_format(file: Path, suffixes: str) -> None:
 
 
 def text(
-    run_dir: Path, metrics: Sequence[str] = (), loaded: Sequence[RunTables] = (), home: str = ""
+    run_dir: Path,
+    metrics: Sequence[str] = (),
+    loaded: Sequence[RunTables] = (),
+    home: str = "",
+    by: str = "",
 ) -> str:
     """Returns the HTML page of a run directory or a sweep, with these `metrics` in place of the
-    stored choice. `home` is the address of a list to link to. Raises `RunError` for a result that
-    cannot be read."""
+    stored choice. `home` is the address of a list to link to. `by` adds the load of each
+    "router" or "level". Raises `RunError` for a result that cannot be read."""
     from testbed import claims
     from testbed.evaluation.stored import stored_claims
     from testbed.records.result_names import read_name
     from testbed.records.schema_checks import RunError
     from testbed.reports import plots, redraw
+    from testbed.reports.export import router_table
     from testbed.reports.html import (
         charts,
         claim_charts,
@@ -104,7 +116,8 @@ def text(
     from testbed.summary.verdicts import wording
     from testbed.verdicts import claim_standing
 
-    page, tables = run_content.load_content(run_dir, metrics, loaded)
+    load_tables = router_table.load(run_dir, by, metrics, loaded) if by else []
+    page, tables = run_content.load_content(run_dir, () if by else metrics, loaded)
     if loaded:
         page.notes[:0] = stored_claims.describe_later_claims(loaded[0])
     with tempfile.TemporaryDirectory() as folder:
@@ -114,7 +127,7 @@ def text(
             several = page.validated and len(tables) > 1
             of = claims.experiments(tables) if several else None
             drawn = plots.draw(tables, Path(folder), of=of, view=view)
-        elif metrics and "overview" in drawn:
+        elif metrics and not by and "overview" in drawn:
             drawn |= plots.draw(tables, Path(folder), ["overview"], view=view)
         own = [each.name for each in page.experiments]
         first = sorted(
@@ -140,6 +153,7 @@ def text(
         home=home,
         **effects_table.make_template_values(page._answer),
         networks=list_texts(networks),
+        load_tables=[(each.title, router_table.tabulate(each)) for each in load_tables],
         pictures=pictures,
         titles=titles,
         number=wording.format_number,

@@ -33,9 +33,9 @@ def measure_group_load(
     """Returns the load of a group of routers in each measurement of a cell. A packet counts only
     where it leaves the group. `links` is None if the network has no links between routers."""
     members = [name in group for name in routers.names("router")]
-    load: Floats = MEASURES[metric](replace(routers, rows=routers.rows[:, members])).sum(axis=1)
+    load: Floats = MEASURES[metric](routers)[:, members].sum(axis=1)
     if links is not None and len(group) > 1:
         ends = zip(links.names("source"), links.names("target"), strict=True)
-        inner = links.rows[:, [source in group and target in group for source, target in ends]]
-        load -= MEASURES[metric](replace(links, rows=inner, carried=1.0)).sum(axis=1)
+        inner = [source in group and target in group for source, target in ends]
+        load -= MEASURES[metric](replace(links, carried=1.0))[:, inner].sum(axis=1)
     return load

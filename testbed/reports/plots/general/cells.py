@@ -61,6 +61,8 @@ class PlotCell:
     """Whether the protocol comes from a user's file, even if it has the name of a built-in one."""
     routers: frozenset[str] | None = None
     """If `by_router` has split the cell, the routers whose load this part shows; otherwise None."""
+    level: int | None = None
+    """The level of these routers; None without a core."""
     metrics: frozenset[str] | None = None
     """The metrics that may be drawn for this cell; None for all."""
     claims: Mapping[verdicts.Claim, str] = field(default_factory=dict)

@@ -10,7 +10,7 @@ from typing import Any
 from agents.options import describe
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import display, traits
-from testbed.analysis.queries.load import cost_period
+from testbed.analysis.queries.load import cost_period, router_groups
 from testbed.evaluation.rows import (
     cell_row,
     figures,
@@ -131,6 +131,8 @@ def describe_metric(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str
         label = "core load"
     if cells and is_level(cells[0]):
         label = f"total {label}"
+    elif name in router_groups.MEASURES and all(cell.routers is None for cell in cells):
+        label = "load summed over all routers"
     if name == "t_ave" and cells and cells[0].subnet:
         label = "mean arrival time"
     if (

@@ -101,6 +101,8 @@ class PlotWithAxes(PlotData):
             if "level" in settings and labels.is_level(cells[0]):
                 count = theme.format_range(len(cell.routers or ()) for cell in cells)
                 texts[key] += f"\n({count} router{'' if count == '1' else 's'})"
+            elif "router" in settings and (levels := {cell.level or 0 for cell in cells}) != {0}:
+                texts[key] += f" (level {theme.format_range(levels)})"
         return texts
 
     def _choose_scale(

@@ -7,7 +7,7 @@ from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.theory.final_size import infect_and_die_residue
 from testbed.analysis.theory.network_load import ExpectedLoad, network_load
 from testbed.analysis.theory.target_laws import UNIFORM
-from testbed.evaluation.rows import figures
+from testbed.evaluation.rows import figures, router_rows
 from testbed.records import computed
 from testbed.reports.plots import reference_means
 from testbed.reports.plots.general import by_router
@@ -41,7 +41,7 @@ def predict_mean(cell: PlotCell, metric: str) -> float:
     conditions = cell.conditions
     if cell.is_users or conditions.overlay or conditions.protocol not in ("push", "topology_aware"):
         return math.nan
-    if metric in (figures.CORE_LOAD_METRIC, by_router.PACKETS):
+    if metric in (figures.CORE_LOAD_METRIC, router_rows.PACKETS):
         return _predict_load(cell, metric) if metric in cell.row else math.nan
     if metric == "residue" and not figures.count_stopped_runs(cell.row):
         return _predict_residue(conditions)

@@ -1,0 +1,263 @@
+"""Makes the tables of `--by router` and `--by level`: a row for each router or level, and a column
+for each cell. Cells with different routers, or different kinds of run, get separate tables."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from testbed import spelling
+from testbed.analysis.queries.cell_conditions import read_conditions
+from testbed.errors import UsageError
+from testbed.evaluation.effects.axes import Grid, TableCell, group_by
+from testbed.evaluation.rows import cell_row, router_rows, row_settings, run_kinds
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.figures import Figure, count_valid_runs
+from testbed.evaluation.rows.load_metric import INTER_SUBNET_SEND_RATE, choose_loads
+from testbed.evaluation.rows.router_rows import BYTES, PACKETS, PER_MULTICAST, RouterGroup
+from testbed.records.tables import RunTables
+from testbed.reports import stored_rows
+from testbed.reports.export import table_csv, table_files
+from testbed.reports.stored_rows import StoredRows
+from testbed.reports.terminal import effects_table, table_layout, text_tables, verdict_lines
+from testbed.reports.terminal.console import Terminal
+from testbed.reports.terminal.table_layout import Heading, Texts
+from testbed.reports.terminal.text_tables import Column
+from testbed.summary.answer import metric_lines, remark_lines, sample_line
+from testbed.summary.notes import make_sentences
+
+_METRICS = {
+    "packets per round": (PACKETS, "core_packets_per_round"),
+    "bytes per round": (BYTES, "core_bytes_per_round"),
+    "packets per multicast": (PER_MULTICAST, "core_packets_per_multicast", "added_core_packets"),
+    "bytes per second": (BYTES, "core_bytes_per_second"),
+}
+"""For each unit, the routers' metric from which it is computed, and the core's metrics."""
+_MOST_ROUTERS, _BUSIEST = 40, 5
+"""More routers do not fit a screen, which then shows only the busiest ones of each level."""
+
+
+@dataclass(frozen=True)
+class LoadTable:
+    """The load of some cells that have the same routers."""
+
+    by: str
+    unit: str
+    stored: StoredRows
+    grid: Grid
+    groups: Sequence[RouterGroup]
+    rows: dict[TableCell, list[Row]]
+    """For each cell, a summary row for each of the `groups`."""
+    omissions: Sequence[str]
+
+    @property
+    def title(self) -> str:
+        place = "at each router" if self.by == "router" else "summed over each level's routers"
+        return ", ".join([*self.stored.origin.values(), f"{self.unit.capitalize()} {place}"])
+
+    def make_figure(self, cell: TableCell) -> Figure:
+        factor = 1 / cell.row["round_s"] if self.unit.endswith("per second") else 1
+        return Figure(
+            _METRICS[self.unit][0], "mean" if self.by == "router" else "sum", factor=factor
+        )
+
+
+def load(
+    folder: Path, by: str, chosen: Sequence[str] = (), loaded: Sequence[RunTables] = ()
+) -> list[LoadTable]:
+    """Returns the tables of a stored result `by` "router" or "level", in the unit of the result's
+    main load or of each `chosen` metric. Raises `UsageError` if the runs do not allow that."""
+    option = spelling.spell_option("by", by)
+    if by not in ("router", "level"):
+        raise UsageError(f'{option}: choose "router" or "level"')
+    units = []
+    for name in chosen:
+        metric = router_rows.find_router_metric(name, f"metric {name}", option)
+        units.append(next(unit for unit in _METRICS if metric in _METRICS[unit]))
+    results = stored_rows.load(folder, (), loaded)
+    router_rows.check_router_counts([row for each in results for row in each.rows], option)
+    found = [table for each in results for table in _make_tables(each, by, [*dict.fromkeys(units)])]
+    if not found:
+        raise UsageError(
+            f"{option}: the network has no core from which to count levels; name its core routers "
+            f"in the setting core, or try {spelling.spell_option('by', 'router')}"
+        )
+    return found
+
+
+def _make_tables(stored: StoredRows, by: str, units: Sequence[str]) -> Iterator[LoadTable]:
+    grid = Grid(stored.rows, stored.swept)
+    sources = [tables for tables in stored.tables for _ in tables.runs["cell"].unique()]
+    counts = {tables: router_rows.RouterLoads(tables) for tables in stored.tables}
+    source_of, groups_of, omissions = dict(zip(grid.cells, sources, strict=True)), {}, []
+    for cell, name in zip(grid.cells, _name_cells(grid, grid.cells), strict=True):
+        if not router_rows.has_router_counts(cell.row):
+            omissions.append(f"not shown: {name}, which has no valid per-router counts")
+            continue
+        graph = read_conditions(source_of[cell])[cell.row["cell"]].graph
+        if by == "level" and not graph.cores:
+            omissions.append(f"not shown: {name}, whose network has no core")
+            continue
+        groups_of[cell] = tuple(router_rows.list_groups(graph, by == "router"))
+    for rows in run_kinds.split_by_kind([cell.row for cell in groups_of]).values():
+        of_kind = [cell for cell in groups_of if any(cell.row is row for row in rows)]
+        for cells in group_by(of_kind, groups_of.__getitem__):
+            groups = groups_of[cells[0]]
+            for unit in units or [_choose_unit(rows)]:
+                split = {c: _split_row(counts[source_of[c]], c.row, groups, unit) for c in cells}
+                yield LoadTable(by, unit, stored, grid, groups, split, omissions)
+
+
+def _split_row(
+    counts: router_rows.RouterLoads, row: Row, groups: Sequence[RouterGroup], unit: str
+) -> list[Row]:
+    """Returns a row for each group. The core gets the figure of the main table, which has its own
+    counter, and for a program also includes the error of the idle rate."""
+    metric, *core_metrics = _METRICS[unit]
+    rows = [counts.summarize(row, group, [metric]) for group in groups]
+    core_metric = next((name for name in core_metrics if name in row), None)
+    if core_metric and groups[0].is_whole_core:
+        entry: dict[str, Any] = dict(cell_row.get_entry(row, core_metric))
+        if unit.endswith("per second"):
+            for key in filter(entry.get, ("mean", "low", "high", "student_half_width")):
+                entry[key] *= row["round_s"]
+        rows[0] = cell_row.merge(row, {metric: entry})
+    return rows
+
+
+def _choose_unit(rows: Sequence[Row]) -> str:
+    """Returns the unit of the load in the main table of these rows."""
+    loads = choose_loads(rows)
+    return loads[0].plural if loads else "packets per round"
+
+
+def _name_cells(grid: Grid, cells: Sequence[TableCell]) -> list[str]:
+    """Returns the name of each cell, with its size and loss if the cells differ in them."""
+    varied = row_settings.list_differing([cell.settings for cell in cells])
+    names = []
+    for cell, name in zip(cells, grid.names(cells), strict=True):
+        own = {key: cell.settings[key] for key in ("nodes", "loss_ratio") if key in varied}
+        names.append(", ".join(filter(None, [name, row_settings.format_settings(own)])))
+    return names
+
+
+def tabulate(table: LoadTable, *, is_complete: bool = True) -> Texts:
+    """Formats a table with its notes. Unless it `is_complete`, it may omit routers."""
+    cells, places = [*table.rows], range(len(table.groups))
+    shown = [*places] if is_complete else _select_busiest(table)
+    groups = [table.groups[at] for at in shown]
+    keys = [Column(table.by, [group.name for group in groups])]
+    if table.by == "level":
+        keys.append(Column("routers", [str(len(group.routers)) for group in groups]))
+    elif groups[0].level is not None:
+        keys.append(Column("level", [str(group.level) for group in groups]))
+    headings = []
+    for cell, name in zip(cells, _name_cells(table.grid, cells), strict=True):
+        rows = [table.rows[cell][at] for at in shown]
+        column = text_tables.make_metric_column(table.make_figure(cell), rows)
+        headings.append(Heading(name, [column]))
+    notes = [*_list_notes(table, [heading.columns[0] for heading in headings])]
+    if len(shown) < len(places):
+        notes.append(
+            f"showing {len(shown)} of {len(places):,} routers, the busiest of each level; "
+            f"{spelling.spell_option('details', True)} lists them all"
+        )
+    return Texts(keys, headings, make_sentences(notes))
+
+
+def _select_busiest(table: LoadTable) -> list[int]:
+    """Returns the positions of the groups that fit a screen."""
+    places = range(len(table.groups))
+    if len(places) <= _MOST_ROUTERS:
+        return [*places]
+
+    def sum_loads(at: int) -> float:
+        entries = (cell_row.get_entry(r[at], _METRICS[table.unit][0]) for r in table.rows.values())
+        return sum(entry.get("mean") or 0 for entry in entries)
+
+    shown = []
+    for level in group_by(places, lambda at: table.groups[at].level):
+        shown += sorted(level, key=sum_loads, reverse=True)[:_BUSIEST]
+    return sorted(shown)
+
+
+def _list_notes(table: LoadTable, columns: Sequence[Column]) -> Iterator[str]:
+    cells = [*table.rows]
+    rows = [cell.row for cell in cells]
+    has_intervals = any(entry.has_interval for column in columns for entry in column.entries)
+    yield sample_line.describe_sample(table.grid, cells) + ", with 95% CIs" * has_intervals
+    if legend := text_tables.explain_columns(
+        [text_tables.make_metric_column(table.make_figure(cells[0]), rows)]
+    ):
+        yield legend
+    if not all(any(column.cells) for column in columns):
+        yield f"an empty column has no load in {table.unit}"
+    if any(group.has_hosts for group in table.groups if group.level == 0):
+        core = "the core load of the main table does not"
+        if table.by == "level" and all(row.keys() & {*_METRICS[table.unit][1:]} for row in rows):
+            core = "level 0 does not, because it is the core load"
+        yield f"a router also counts the packets within its own subnets, but {core}"
+    if any(load.metric == INTER_SUBNET_SEND_RATE for load in choose_loads(rows)):
+        yield "the core load of the main table ends at the last delivery instead"
+    if void_runs := sum(row["voided"] for row in rows):
+        yield f"void runs, which are excluded: {void_runs:,}"
+    yield from metric_lines.explain_unmeasurable_loads(rows)
+    yield from remark_lines.describe_interval_omissions(rows)
+    yield from table.omissions
+
+
+def list_records(tables: Sequence[LoadTable]) -> Iterator[table_csv.Record]:
+    """Yields a record for each cell and each router or level, for CSV and JSON."""
+    for table in tables:
+        name, stored = table.unit.replace(" ", "_"), table.stored
+        taken = {"router", "level", "routers", "runs", "void_runs"}
+        settings = table_csv.list_settings(stored.rows, "", stored.swept, taken)
+        settings_of = dict(zip(table.grid.cells, settings, strict=True))
+        for cell, rows in table.rows.items():
+            figure = table.make_figure(cell)
+            kind = {"while": run_kinds.CSV_VALUES[run_kinds.classify_row(cell.row)]}
+            counts = {"runs": count_valid_runs(cell.row), "void_runs": cell.row["voided"]}
+            note = text_tables.explain_columns([text_tables.make_metric_column(figure, [cell.row])])
+            for group, row in zip(table.groups, rows, strict=True):
+                place: table_csv.Record = {"level": group.level, "routers": len(group.routers)}
+                if table.by == "router":
+                    place = {"router": group.name.removesuffix(" (core)"), "level": group.level}
+                yield {
+                    **stored.origin,
+                    **(kind if row.get("live") else {}),
+                    **settings_of[cell],
+                    **place,
+                    **counts,
+                    **table_csv.make_mean_columns(name, figure.mean(row)),
+                    f"{name}_note": note,
+                }
+
+
+def _list_parts(tables: Sequence[LoadTable], *, is_complete: bool = True) -> Iterator[Texts | str]:
+    """Yields the title and the texts of each table, and the conditions of each experiment."""
+    for of_experiment in group_by(tables, lambda table: id(table.stored)):
+        for table in of_experiment:
+            yield from (table.title, tabulate(table, is_complete=is_complete))
+        stored = of_experiment[0].stored
+        yield from (*table_files.list_warnings(stored), *table_files.list_conditions(stored))
+
+
+def show(console: Terminal, tables: Sequence[LoadTable], *, details: bool) -> None:
+    for part in _list_parts(tables, is_complete=details):
+        if isinstance(part, str):
+            console.say(part, indent=verdict_lines.INDENT)
+            continue
+        lines = table_layout.lay_out(part, console.width, {}).lines
+        console.unbroken("\n".join(["", *lines, ""]))
+        console.say("\n".join([*part.notes, ""]), indent=effects_table.INDENT)
+
+
+def format_file(tables: Sequence[LoadTable], suffix: str) -> str:
+    """Formats the tables for the `suffix` .csv, .md, .tex or .txt."""
+    if suffix == ".csv":
+        return table_csv.format_csv([*list_records(tables)])
+    if suffix in table_files.MARKUPS:
+        return table_files.MARKUPS[suffix]([*_list_parts(tables)])
+    console = table_files.make_recording_console()
+    show(console, tables, details=True)
+    return console.export_text()
