@@ -11,6 +11,7 @@ from itertools import accumulate, pairwise
 from typing import Annotated
 
 from agents.options import suggest_names
+from topologies.model.elements import Subnet
 from topologies.model.errors import GraphError
 from topologies.parameters.signature import OptionalDomain
 
@@ -55,9 +56,10 @@ def divide_in_proportion(hosts: int, weights: Sequence[float]) -> list[int]:
     return [stop - start for start, stop in pairwise(ends)]
 
 
-def size_subnets(hosts: int, text: str, routers: Mapping[str, str]) -> dict[str, int]:
-    """Returns the number of hosts in each subnet. `routers` maps each subnet to its router. Raises
-    GraphError if a subnet would be empty, because the later ones would then get other names."""
+def size_subnets(subnets: Sequence[Subnet], hosts: int, text: str) -> list[tuple[str, int]]:
+    """Returns the router and the number of hosts of each subnet. Raises GraphError if a subnet
+    would be empty, because the later ones would then get other names."""
+    routers = {subnet.name: subnet.router for subnet in subnets}
     weights = dict.fromkeys(routers, 1.0) | parse_weights(text, routers, "subnet")
     smallest = min(weights, key=weights.__getitem__)
     if not weights[smallest]:
@@ -65,12 +67,11 @@ def size_subnets(hosts: int, text: str, routers: Mapping[str, str]) -> dict[str,
             f"weights: {smallest} has the weight 0, but each subnet needs a host; use a positive "
             "number"
         )
-    sizes = dict(zip(weights, divide_in_proportion(hosts, [*weights.values()]), strict=True))
-    for subnet, size in sizes.items():
-        if not size:
-            enough = math.ceil(sum(weights.values()) / weights[smallest])
-            raise GraphError(
-                f"hosts = {hosts}: weights = {text} leaves {subnet} without a host; use {enough} "
-                "or more, or raise its weight"
-            )
-    return sizes
+    sizes = divide_in_proportion(hosts, [*weights.values()])
+    if 0 in sizes:
+        enough = math.ceil(sum(weights.values()) / weights[smallest])
+        raise GraphError(
+            f"hosts = {hosts}: weights = {text} leaves {subnets[sizes.index(0)].name} without a "
+            f"host; use {enough} or more, or raise its weight"
+        )
+    return [*zip(routers.values(), sizes, strict=True)]

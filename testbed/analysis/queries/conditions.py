@@ -29,7 +29,6 @@ from topologies.graph import PERFECT, Graph, GraphError, Impairment, sizes
 from topologies.links import impairment_effects, rule_version
 from topologies.links.impairment_field import Effect
 from topologies.model.core_setting import split_core
-from topologies.model.weights import size_subnets
 
 MEASUREMENT_EFFORT_SETTINGS = (
     "repeats",
@@ -309,9 +308,7 @@ class Conditions:
     def subnet_sizes(self) -> tuple[int, ...]:
         """Returns the number of hosts in each subnet. For a round-based model, any topology but
         `two_subnets` counts as one subnet."""
-        if self.topology == "two_subnets" and not self.network:
-            if weights := self.parameters.get("weights"):
-                return tuple(size_subnets(self.nodes, weights, {"s1": "r1", "s2": "r2"}).values())
+        if self.topology == "two_subnets" and not (self.network or "weights" in self.parameters):
             return tuple(sizes(self.nodes, self.parameters.get("hosts_per_subnet"), 2))
         if self.engine:
             return (self.nodes,)

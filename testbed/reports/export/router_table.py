@@ -57,9 +57,8 @@ class LoadTable:
 
     def make_figure(self, cell: TableCell) -> Figure:
         factor = 1 / cell.row["round_s"] if self.unit.endswith("per second") else 1
-        return Figure(
-            _METRICS[self.unit][0], "mean" if self.by == "router" else "sum", factor=factor
-        )
+        head = "mean" if self.by == "router" else "sum"
+        return Figure(_METRICS[self.unit][0], head, factor=factor)
 
 
 def load(

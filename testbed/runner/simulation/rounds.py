@@ -41,7 +41,7 @@ UNIFORM = ("push", "pull", "push_pull")
 MODELLED = {"rounds": (*UNIFORM, "topology_aware", "rumor"), "counts": UNIFORM}
 ENGINES = tuple(MODELLED)
 TWO_SUBNETS = "two_subnets"
-PLACING = ("subnets", "hosts_per_subnet", "weights", "lan")
+PLACING = ("subnets", "hosts_per_subnet", "lan")
 """Parameters of topologies that decide only where a host is. They do not matter if targets are
 uniform."""
 

@@ -37,6 +37,7 @@ FEATURES = {
     "network": {
         "two_subnets": "",
         "hierarchy": 'grid.topology = "hierarchy"',
+        "weighted": 'topology.weights = "s2=3"',
         "ring": 'grid.topology = "./ring.csv"',
         "topo": 'grid.topology = "./Sites.py"',
     },
@@ -177,6 +178,7 @@ def use_result(result: testbed.Result) -> list[dict[str, str]]:
     for view in VIEWS:
         getattr(result, view)
     result.show(details=True)
+    result.show(by="router")
     return read_table(result.report("table.csv"))
 
 

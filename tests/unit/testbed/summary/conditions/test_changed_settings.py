@@ -32,6 +32,8 @@ def typed(*steps):
             ["access delay_ms"],
             "level1.delay_ms = 5",
         ),
+        (typed(["access=delay_ms=5"]), ["access.delay_ms"], ""),
+        (typed(["access=delay_ms=5,jitter_ms=1"]), ["access.delay_ms"], "access = jitter_ms=1"),
         ({"settings": ["protocol.push.c=3"]}, ["c"], ""),
         ({"settings": ["level1.loss_ratio=0.5"]}, ["loss_ratio"], "level1.loss_ratio = 0.5"),
         ({"command": "testbed sweep latency --set=c=3 --set 'a=b c'"}, (), "c = 3; a = b c"),
