@@ -3,6 +3,7 @@ for each cell. Cells with different routers, or different kinds of run, get sepa
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -44,6 +45,8 @@ class LoadTable:
     by: str
     unit: str
     stored: StoredRows
+    kind: str
+    """The kind of run, if live gossip has saved several."""
     grid: Grid
     groups: Sequence[RouterGroup]
     rows: dict[TableCell, list[Row]]
@@ -85,26 +88,25 @@ def load(
 
 
 def _make_tables(stored: StoredRows, by: str, units: Sequence[str]) -> Iterator[LoadTable]:
-    grid = Grid(stored.rows, stored.swept)
     sources = [tables for tables in stored.tables for _ in tables.runs["cell"].unique()]
+    source_of = dict(zip(map(id, stored.rows), sources, strict=True))
     counts = {tables: router_rows.RouterLoads(tables) for tables in stored.tables}
-    source_of, groups_of, omissions = dict(zip(grid.cells, sources, strict=True)), {}, []
-    for cell, name in zip(grid.cells, _name_cells(grid, grid.cells), strict=True):
-        if not router_rows.has_router_counts(cell.row):
-            omissions.append(f"not shown: {name}, which has no valid per-router counts")
-            continue
-        graph = read_conditions(source_of[cell])[cell.row["cell"]].graph
-        if by == "level" and not graph.cores:
-            omissions.append(f"not shown: {name}, whose network has no core")
-            continue
-        groups_of[cell] = tuple(router_rows.list_groups(graph, by == "router"))
-    for rows in run_kinds.split_by_kind([cell.row for cell in groups_of]).values():
-        of_kind = [cell for cell in groups_of if any(cell.row is row for row in rows)]
-        for cells in group_by(of_kind, groups_of.__getitem__):
-            groups = groups_of[cells[0]]
-            for unit in units or [_choose_unit(rows)]:
-                split = {c: _split_row(counts[source_of[c]], c.row, groups, unit) for c in cells}
-                yield LoadTable(by, unit, stored, grid, groups, split, omissions)
+    for kind, rows in run_kinds.split_by_kind(stored.rows).items():
+        grid, groups_of, omissions = Grid(rows, stored.swept), {}, []
+        for cell, name in zip(grid.cells, _name_cells(grid, grid.cells), strict=True):
+            conditions = read_conditions(source_of[id(cell.row)])[cell.row["cell"]]
+            if not router_rows.has_router_counts(cell.row):
+                omissions.append(f"not shown: {name}, which has no valid per-router counts")
+            elif by == "level" and not conditions.graph.cores:
+                omissions.append(f"not shown: {name}, whose network has no core")
+            else:
+                groups_of[cell] = tuple(router_rows.list_groups(conditions.graph, by == "router"))
+        main_unit = next((each.plural for each in choose_loads(rows)), "packets per round")
+        for cells, unit in product(group_by(groups_of, groups_of.get), units or [main_unit]):
+            groups, split = groups_of[cells[0]], {}
+            for cell in cells:
+                split[cell] = _split_row(counts[source_of[id(cell.row)]], cell.row, groups, unit)
+            yield LoadTable(by, unit, stored, kind, grid, groups, split, omissions)
 
 
 def _split_row(
@@ -122,12 +124,6 @@ def _split_row(
                 entry[key] *= row["round_s"]
         rows[0] = cell_row.merge(row, {metric: entry})
     return rows
-
-
-def _choose_unit(rows: Sequence[Row]) -> str:
-    """Returns the unit of the load in the main table of these rows."""
-    loads = choose_loads(rows)
-    return loads[0].plural if loads else "packets per round"
 
 
 def _name_cells(grid: Grid, cells: Sequence[TableCell]) -> list[str]:
@@ -210,11 +206,11 @@ def list_records(tables: Sequence[LoadTable]) -> Iterator[table_csv.Record]:
     for table in tables:
         name, stored = table.unit.replace(" ", "_"), table.stored
         taken = {"router", "level", "routers", "runs", "void_runs"}
-        settings = table_csv.list_settings(stored.rows, "", stored.swept, taken)
+        all_rows = [cell.row for cell in table.grid.cells]
+        settings = table_csv.list_settings(all_rows, table.kind, stored.swept, taken)
         settings_of = dict(zip(table.grid.cells, settings, strict=True))
         for cell, rows in table.rows.items():
             figure = table.make_figure(cell)
-            kind = {"while": run_kinds.CSV_VALUES[run_kinds.classify_row(cell.row)]}
             counts = {"runs": count_valid_runs(cell.row), "void_runs": cell.row["voided"]}
             note = text_tables.explain_columns([text_tables.make_metric_column(figure, [cell.row])])
             for group, row in zip(table.groups, rows, strict=True):
@@ -223,7 +219,6 @@ def list_records(tables: Sequence[LoadTable]) -> Iterator[table_csv.Record]:
                     place = {"router": group.name.removesuffix(" (core)"), "level": group.level}
                 yield {
                     **stored.origin,
-                    **(kind if row.get("live") else {}),
                     **settings_of[cell],
                     **place,
                     **counts,

@@ -37,6 +37,7 @@ def build():
 TRIED = {
     "hosts": 64,
     "hosts_per_subnet": 8,
+    "weights": "s1=3",
     "loss_ratio": 0.2,
     "loss": "per_link",
     "link_loss_ratio": 0.3,
@@ -82,6 +83,8 @@ def test_each_parameter_of_a_topology_changes_the_network(name):
     for parameter in catalog.arguments(name):
         if parameter.name == "grouping" and name not in ("chain", "fat_tree", "hierarchy"):
             continue  # the others have no level between a subnet and all hosts
+        if parameter.name == "weights" and name in ("grid", "random_geometric"):
+            continue  # they have one subnet
         base = {"loss_ratio": 0.1} | ({} if parameter.name == "hosts_per_subnet" else {"hosts": 40})
         key = "level0" if (name, parameter.name) == ("ring", "level1") else parameter.name
         changed = base | {key: TRIED[parameter.name]}  # all routers of a ring are its core

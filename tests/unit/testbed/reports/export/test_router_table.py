@@ -159,6 +159,16 @@ def test_each_router_has_its_own_share_of_a_programs_load(tmp_path):
     assert [each["packets_per_multicast_mean"] for each in of_program] == [8, 10, 10]
 
 
+def test_a_network_without_a_core_has_routers_but_no_levels(simulate, tmp_path):
+    file = tmp_path / "regions.csv"
+    file.write_text("rtt_ms,a10,a9\na10,1,20\na9,20,1\n")
+    result = simulate("latency", protocols=["push"], topology=str(file), nodes=4, repeats=2)
+    places = [(each["router"], each["level"]) for each in read_records(result, "router")]
+    assert places == [("a9", None), ("a10", None)]
+    with pytest.raises(UsageError, match="no core from which to count levels"):
+        result.show(by="level")
+
+
 def test_impossible_tables_are_rejected_with_the_reason(simulate, tree):
     model = simulate("latency", protocols=["push"], nodes=8, engine="rounds", timing="sync")
     with pytest.raises(UsageError, match="no per-router counters"):
