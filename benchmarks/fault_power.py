@@ -9,7 +9,7 @@ further looks follow. The result is how often each part is supported.
 
     python benchmarks/fault_power.py [--quick] [--validations 500] [--stretch 1.03] [--markdown]
 
-With `--quick`, all parts hold in 100 of 100 validations.
+With `--quick --validations 100`, all parts hold in every validation.
 """
 
 from __future__ import annotations

@@ -8,7 +8,8 @@ The hierarchy gets the bounds of two subnets, which are never wider than its own
 
     python benchmarks/growth_power.py [--trials 5000]
 
-All ten growth rates hold in 7,988 of 8,000 trials, and in 7,852 without the last two doublings.
+With `--trials 8000`, all ten growth rates hold in 7,988 trials, and in 7,852 without the last two
+doublings.
 """
 
 from __future__ import annotations

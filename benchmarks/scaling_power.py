@@ -11,7 +11,7 @@ of the validations.
 
     python benchmarks/scaling_power.py [--validations 1000] [--stretch 1.03] [--load 1.05]
 
-With `--load 1.05`, all parts of C12 hold in 1 of 100 validations.
+With `--validations 100 --load 1.05`, C12 is false, and all its parts hold in one validation.
 """
 
 from __future__ import annotations

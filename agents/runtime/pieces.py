@@ -1,5 +1,9 @@
 """Splits large messages into datagrams (*pieces*, or fragments), sends them, and reassembles them.
 
+IP fragmentation cannot do this: it is limited to 64 kB, and only its first fragment contains the
+message type that routers count. Each piece is traced, so all packets are accounted for even if a
+node dies in the middle of a message.
+
 `agents.large_messages` gives the size of a message. Its body is padded with zeros to that size.
 Each piece begins with the message's header (`agents.wire`), in which `PIECE` replaces the version.
 These fields follow, each shown with its byte offset:

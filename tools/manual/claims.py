@@ -59,7 +59,7 @@ itself, and a failed check prevents the claim from holding.
 evidence comes from running it in the simulator, or from sampling a *model* of its rounds when
 millions of nodes or thousands of runs are needed. A *reference model* is an independent
 implementation that supplies a prediction. A claim uses both emulated and simulated evidence, unless
-its section lists only one.
+this page lists only one.
 
 **The O(log N) rule.** Logarithmic growth holds if the growth exponent is at most
 {rules.EXPONENT_SUPPORTS:g} and
@@ -157,7 +157,8 @@ _FURTHER = """## Further claims
 These claims belong to the case studies, or check the testbed itself. Their files in
 `testbed/claims/studies/` give their sources, assumptions and accepted ranges, and
 `testbed validate NAME --details` prints the decision rules. The results of `limits` are under
-[Verdicts](verdicts.md#where-the-claims-stop-holding).
+[Verdicts](verdicts.md#where-the-claims-stop-holding). `pbcast` and `usenet` use only emulated
+evidence.
 """
 
 

@@ -3,7 +3,8 @@
 Model: in a round, host i sends b p(i, j) packets to host j, where p is the law of targets [lecture,
 "Topology-Aware Gossip"]. They follow the routes, and each link loses them independently. A router
 counts the packets that get to it, a link those that enter it, and the core those that leave it,
-less those that the next router returns to it.
+less those that the next router returns to it. This one model covers all networks: with a formula
+per topology, most users' networks would get no verdict.
 
 Worked number: `hierarchy` with 16 hosts, uniform choice and b = 2 sends 16 * 2 * 8/15 packets a
 round towards the core. If each link between routers loses 10%, the core counts 81% of them: 13.8.

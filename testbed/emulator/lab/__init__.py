@@ -4,6 +4,7 @@
 unprivileged user, and returns its exit status. The calling command holds the only write end of a
 pipe. When the command ends, even by SIGKILL, the pipe closes and the lab ends. The lab also ends
 with the `sudo`, `make` or `sh -c` that started the command (testbed.emulator.lab.parent_watch).
+So an emulation needs no privileges, can run alongside others, and leaves nothing behind.
 
 testbed.emulator.lab.supervisor runs in the calling command, and testbed.emulator.lab.init_process
 runs inside the lab.

@@ -4,6 +4,9 @@ Each router has a rule for each of its sides, which sends a copy of a multicast 
 nftables), and a set for each group with the sides that have members. No packet is copied back to
 the side that it came from, and in a table of regions none is copied from one link to another. This
 needs neither multicast routing, which many kernels lack, nor privileges outside the lab.
+Multicast routing is also limited to 32 interfaces per router. Each copy is counted, because each
+adds traffic to a link. A broadcast is a multicast to the subnet with a TTL of 1, because a host's
+/32 address has no broadcast address.
 
 The rules copy a packet before the kernel looks for a route, and drop the packet itself. A copy has
 a TTL that is lower by 1, and leaves through the output hook like a packet of the router's own. Its
