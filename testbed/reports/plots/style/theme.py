@@ -4,6 +4,7 @@ The colours are those of Okabe & Ito (Color Universal Design, 2008), which colou
 tell apart. Protocols also differ in marker and line style, so plots remain readable in greyscale.
 """
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -67,20 +68,24 @@ USER_AXES = "user_axes"
 class SeriesStyle(NamedTuple):
     colour: str
     marker: str
-    line: str
+    line: Any
+    """A line style of matplotlib: a name, or an offset and a pattern of dashes."""
 
 
 SeriesStyles = Mapping[tuple[str, str], SeriesStyle]
 """Styles by (protocol, variant), or by other pairs if a plot does not compare protocols."""
 
-_STYLES = tuple(map(SeriesStyle, COLOURS, "os^DvPX*h", cycle(("-", "--", "-.", ":"))))
+_LINES = ("-", "--", "-.", ":")
+_FURTHER_DASHES = ((8, 2), (4, 1, 1, 1, 1, 1), (1, 3), (7, 1, 2.5, 1), (2.5, 3))
+"""With these, each colour has its own dashes. The unit is the width of the line."""
+_STYLES = tuple(map(SeriesStyle, COLOURS, "os^DvPX*h", cycle(_LINES)))
 STYLE_COUNT = len(_STYLES)
 
 
 def nth_style(index: int) -> SeriesStyle:
-    """Returns the style with this index, cycling through all styles. It is for series that are not
-    protocols."""
-    return _STYLES[index % len(_STYLES)]
+    """Returns the style with this index, for series that are not protocols. Among the first 36,
+    those with the same colour and marker have different lines."""
+    return _STYLES[index % STYLE_COUNT]._replace(line=_LINES[index % len(_LINES)])
 
 
 def protocol_style(protocol: str, others: Sequence[str] = ()) -> SeriesStyle:
@@ -122,11 +127,17 @@ def variant_styles(
 
 
 def line_styles(series: Sequence[tuple[str, str]]) -> dict[tuple[str, str], SeriesStyle]:
-    """Returns a style for each (protocol, variant). The variants of a protocol share its colour,
-    unless it is the only protocol."""
-    if len({protocol for protocol, _ in series}) == 1 < len(series):
-        return {key: nth_style(index) for index, key in enumerate(series)}
-    return variant_styles(series)
+    """Returns a style for each (protocol, variant), for lines without markers. The variants of a
+    protocol share its colour, unless it is the only protocol or has too many of them."""
+    variants = Counter(protocol for protocol, _ in series)
+    if not (len(variants) == 1 < len(series) or max(variants.values(), default=0) > len(_LINES)):
+        return variant_styles(series)
+    lines = [*_LINES, *((0, dashes) for dashes in _FURTHER_DASHES)]
+    styles = {}
+    for index, key in enumerate(series):
+        line = lines[(index + index // STYLE_COUNT) % len(lines)]
+        styles[key] = nth_style(index)._replace(line=line)
+    return styles
 
 
 def choose_marker_fill(evidence: str, style: SeriesStyle) -> str:

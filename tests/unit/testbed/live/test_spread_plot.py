@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from testbed.live import spread_plot
 from testbed.live.spread_series import SpreadSeries
-from testbed.reports.plots.style.theme import protocol_style
+from testbed.reports.plots.style.theme import line_styles, protocol_style
 
 
 def draw_lines(*protocols: str) -> list[tuple[str, str]]:
@@ -24,6 +26,18 @@ def test_each_of_several_protocols_has_its_usual_colour() -> None:
 
 def test_the_rumors_of_one_protocol_differ_in_colour() -> None:
     assert len({colour for colour, _ in draw_lines("push", "push", "push")}) == 3
+
+
+@pytest.mark.parametrize("first", ["push", "pull"])
+def test_six_rumors_differ_in_colour_and_in_dashes(first: str) -> None:
+    styles = line_styles([(first, "1"), *(("push", name) for name in "23456")]).values()
+    assert len({each.colour for each in styles}) == len({each.line for each in styles}) == 6
+    assert len({*draw_lines(first, *["push"] * 5)}) == 6
+
+
+def test_the_lines_of_36_routers_have_distinct_styles() -> None:
+    styles = line_styles([("", str(router)) for router in range(36)]).values()
+    assert len({(each.colour, each.line) for each in styles}) == 36
 
 
 def test_options_that_differ_between_protocols_are_named() -> None:
