@@ -354,9 +354,9 @@ class Result(_ResultWithVerdicts):
         """The routers' load from `start_gossip` until the save, with one row per `gossip`, interval
         and `router`. The router forwarded `packets` and `bytes` in the `duration_s` seconds from
         `time_s`. The sums of `core_packets` and `core_bytes` over an interval's rows are the core's
-        load. `changes` names the faults and link changes in the interval. The other columns are
-        `protocol`, `round` and `level`. Raises `UsageError` unless the result is saved live
-        gossip."""
+        load, and those of `level_packets` and `level_bytes` over one `level` are that level's load.
+        `changes` names the faults and link changes in the interval. The other columns are
+        `protocol` and `round`. Raises `UsageError` unless the result is saved live gossip."""
         from testbed.analysis.queries.load import recording
 
         return recording.tabulate_recording(self.tables)

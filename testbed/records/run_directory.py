@@ -61,6 +61,8 @@ TABLES = ("runs", "events", "deliveries", "hosts", "counters", "batches")
 _LOAD_TABLES = ("routers", "links")
 """The tables with the traffic of each router and link. Run directories of older versions lack
 them."""
+_SERIES_TABLES = ("timeline", "router_timeline", "recording")
+"""The tables with the load over time. Each may be missing."""
 
 
 @dataclass(frozen=True)
@@ -384,7 +386,7 @@ def load_finished(path: Path) -> RunTables:
     schema_checks.check_health(health, path / "health.json")
     has_loads = any((path / f"{name}.parquet").exists() for name in _LOAD_TABLES)
     names = [*TABLES, *(_LOAD_TABLES if has_loads else ())]
-    names += [name for name in ("timeline", "recording") if (path / f"{name}.parquet").exists()]
+    names += [name for name in _SERIES_TABLES if (path / f"{name}.parquet").exists()]
     tables = {name: _read_table(path, name, stored_format) for name in names}
     for name in _LOAD_TABLES if has_loads else ():
         schema_checks.check_loads(tables[name], tables["batches"], path / f"{name}.parquet")

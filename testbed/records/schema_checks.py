@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from testbed.errors import UsageError
 from testbed.experiment.faults import kinds as fault_kinds
-from testbed.records.tables import AMOUNTS, get_columns
+from testbed.records.tables import AMOUNTS, ROUTER_AMOUNTS, get_columns
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -24,7 +24,7 @@ NUMBERS = frozenset(
     | {"stop_ns", "time_ns", "host", "peer", "type", "origin", "sequence", "hop", "parent", "round"}
     | {"bytes", "value", "node", "batch", "level", "packets", "runs", "rounds", "core_packets"}
     | {"part", "quiet_ns", "own_packets", "own_bytes", *AMOUNTS}
-    | {"returned_packets", "returned_bytes", "duration_ns", "gossip"}
+    | {"returned_packets", "returned_bytes", "duration_ns", "gossip", *ROUTER_AMOUNTS}
 )
 """Columns that must hold numbers, in any table."""
 

@@ -22,6 +22,9 @@ if TYPE_CHECKING:
 AMOUNTS = ("packets", "bytes", "data_packets", "data_bytes", "control_packets", "control_bytes")
 """The counts of a router or link. Bytes are those of IP packets, with their headers."""
 
+ROUTER_AMOUNTS = ("packets", "bytes", "level_packets", "level_bytes")
+"""The counts of a router over time: its own load, and its part of its level's load."""
+
 UNRECORDED = "unrecorded"
 """The congestion control of programs that ran with the machine's default."""
 
@@ -86,12 +89,13 @@ COLUMNS: dict[str, tuple[str, ...]] = {
     "routers": ("batch", "part", "router", "label", "rounds", *AMOUNTS),
     "links": ("batch", "part", "link", "label", "source", "target", "rounds", *AMOUNTS),
     "timeline": ("batch", "time_ns", "duration_ns", "core_packets", "core_bytes"),
+    "router_timeline": ("batch", "time_ns", "duration_ns", "router", "level", *ROUTER_AMOUNTS),
 }
 """The columns that each table has at least; a run directory may hold more."""
 
 RECORDING_COLUMNS = (
     *("gossip", "time_ns", "duration_ns", "router", "level"),
-    *("packets", "bytes", "core_packets", "core_bytes"),
+    *(*ROUTER_AMOUNTS, "core_packets", "core_bytes"),
 )
 """The columns of the table `recording`. Only saved live gossip has it, and its rows belong to no
 run."""
@@ -138,9 +142,9 @@ class RunTables:
     scatter shows whether the counts vary as independent draws do.
 
     `routers` and `links` have the load of every router and link, see `testbed.records.loads`. They
-    are empty for runs of older versions. So is `timeline`, the core's load over time, see
-    `testbed.records.load_series`. `recording` has the routers' load during all of a live gossip,
-    see `testbed.live.saving.recorder`.
+    are empty for runs of older versions. So are `timeline` and `router_timeline`, the load of the
+    core and of each router over time, see `testbed.records.load_series`. `recording` has the
+    routers' load during all of a live gossip, see `testbed.live.saving.recorder`.
     """
 
     manifest: Mapping[str, Any]
@@ -155,6 +159,9 @@ class RunTables:
     links: pd.DataFrame = field(default_factory=partial(_make_empty_table, "links"))
     timeline: pd.DataFrame = field(default_factory=partial(_make_empty_table, "timeline"))
     recording: pd.DataFrame = field(default_factory=partial(_make_empty_table, "recording"))
+    router_timeline: pd.DataFrame = field(
+        default_factory=partial(_make_empty_table, "router_timeline")
+    )
 
     @property
     def evidence(self) -> str:

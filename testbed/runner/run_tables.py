@@ -56,6 +56,8 @@ class RunTableBuffer:
         """The measured traffic of all routers and links."""
         self._series: list[tuple[int, ...]] = []
         """The rows of the table `timeline`."""
+        self._router_series: list[dict[str, npt.NDArray[Any]]] = []
+        """The columns of the table `router_timeline`, for each batch."""
         self._checkpointed_boots = {entry["boot"] for entry in self.checkpoints.joined("boots")}
         """The serial numbers of the networks that a checkpoint already describes."""
         self._last_checkpointed_batch = self.checkpoints.last("batch", -1)
@@ -88,6 +90,7 @@ class RunTableBuffer:
         self._checkpointed_boots |= {network["boot"] for network in self.network_entries}
         self.replicates, self.timelines, self.samples, self.batches = [], [], [], []
         self.network_entries, self.hosts, self._loads, self._series = [], [], [], []
+        self._router_series = []
         return metadata
 
     def _get_last_batch_number(self) -> int:
@@ -104,6 +107,9 @@ class RunTableBuffer:
         self.samples = [row for row in self.samples if row["batch"] in kept_batches]
         self._loads = [load for load in self._loads if load.batch in kept_batches]
         self._series = [row for row in self._series if row[0] in kept_batches]
+        self._router_series = [
+            columns for columns in self._router_series if columns["batch"][0] in kept_batches
+        ]
 
     def add_network(self, boot: int, graph: Graph, **entries: Any) -> None:
         """Records a network's hosts, and its `entries` for the manifest. `boot` is its serial
@@ -151,10 +157,16 @@ class RunTableBuffer:
         )
 
     def add_series(self, run: Replicate, readings: Sequence[load_series.Reading]) -> None:
-        """Records the core's load over time for the latest batch, whose first run is `run`."""
-        if run.cell.graph().cores:
-            batch = self._get_last_batch_number()
-            self._series += load_series.make_rows(batch, readings, run.order.round_s)
+        """Records the load over time for the latest batch, whose first run is `run`."""
+        graph, round_s = run.cell.graph(), run.order.round_s
+        if not graph.cores:
+            return
+        batch = self._get_last_batch_number()
+        self._series += load_series.make_rows(batch, readings, round_s)
+        complete = [reading for reading in readings if reading.amounts is not None]
+        if complete and load_series.records_each_router(graph):
+            columns = load_series.make_router_columns(batch, complete, round_s, graph)
+            self._router_series.append(columns)
 
     def add_idle_traffic(
         self, cell: Cell, round_s: float, samples: Sequence[tuple[int, Sequence[Count]]]
@@ -229,11 +241,16 @@ class RunTableBuffer:
             tables["hosts"] = pd.concat(self.hosts, ignore_index=True)
         if self._series:
             tables["timeline"] = pd.DataFrame(self._series, columns=list(COLUMNS["timeline"]))
+        if self._router_series:
+            columns = {}
+            for name in COLUMNS["router_timeline"]:
+                columns[name] = np.concatenate([each[name] for each in self._router_series])
+            tables["router_timeline"] = pd.DataFrame(columns, copy=False)
         return tables
 
 
 def is_read_each_round(cell: Cell) -> bool:
-    """Returns whether the core's counters are read in each round of a cell's runs. That is done if
+    """Returns whether counters are read in each round of a cell's runs. That is done if
     the load may change over time: in streams, and under faults at given times."""
     may_change = cell.run.kind == "stream" or any(fault.is_timed for fault in cell.faults)
     return may_change and bool(cell.graph().cores)

@@ -49,7 +49,7 @@ def compare_records(hosts: RunTables, simulated: RunTables) -> RecordComparison:
 
 
 def _list_record_tables(tables: RunTables, run_on_hosts: pd.Series[int]) -> Iterator[pd.DataFrame]:
-    """Yields the events, router counts, link counts, the core's series and run endings to compare.
+    """Yields the events, router counts, link counts, loads over time and run endings to compare.
     Runs are renumbered by `run_on_hosts`, which maps each seed to its emulated run."""
     numbers = tables.runs.set_index("run")["seed"].map(run_on_hosts).dropna().astype(int)
 
@@ -63,8 +63,8 @@ def _list_record_tables(tables: RunTables, run_on_hosts: pd.Series[int]) -> Iter
         places = [name for name in ("router", "source", "target", "part") if name in counts]
         counts = counts.assign(run=counts["batch"].map(run_of_batch))
         yield renumber(counts[["run", *places, *AMOUNTS]])
-    series = tables.timeline.assign(run=tables.timeline["batch"].map(run_of_batch))
-    yield renumber(series.drop(columns="batch"))
+    for series in tables.timeline, tables.router_timeline:
+        yield renumber(series.assign(run=series["batch"].map(run_of_batch)).drop(columns="batch"))
     runs = tables.runs
     ends = runs[["run", "survivors"]].assign(
         lasted_ns=runs["stop_ns"] - runs["start_ns"],

@@ -115,12 +115,6 @@ class RunCounters:
         counters become slow to read."""
         return PLANNED_KEYS // max(1, max(map(len, self._names.values())) ** 2 * types)
 
-    def read(self, router: str) -> tuple[int, dict[int, list[Count]]]:
-        """Returns the monotonic time of the reading in ns, and the counts of each run since
-        `clear`."""
-        reading = self.take_reading(router)
-        return reading.time_ns, reading.counts
-
     def take_reading(self, router: str) -> RouterReading:
         """Reads a router's counts since `clear`, without converting them."""
         try:

@@ -15,20 +15,15 @@ lazy from numpy.typing import NDArray
 
 lazy from testbed.live.changes import Change
 lazy from testbed.live.saving.load import Load
-lazy from testbed.records.load_series import MAX_INTERVALS
+lazy from testbed.records import load_series
 lazy from topologies.graph import Graph
-lazy from topologies.model.link_levels import group_routers_by_level
-
-MAX_ROUTERS = 36
-"""In a larger network, only the routers that count the core's load are recorded. A plot with more
-lines would be unreadable."""
 
 
 class Reading(NamedTuple):
     time_ns: int
     totals: NDArray[np.int64]
-    """A row for each router, with four cumulative counts: its packets and bytes, and the packets
-    and bytes that it contributes to the core's load."""
+    """A row for each router, with six cumulative counts: the `ROUTER_AMOUNTS`, and the packets and
+    bytes that it contributes to the core's load."""
 
 
 @dataclass(frozen=True)
@@ -52,13 +47,11 @@ class Recorder:
         self._has_core = bool(graph.cores) and all(name in counted for name in graph.cores)
         # The keys of `graph.numbers` are the names of all routers.
         names = [name for name in graph.numbers if name in counted]
-        if len(names) > MAX_ROUTERS:
+        if len(names) > load_series.MAX_ROUTERS:
             # At a detour router, a packet may return to the core, which affects the core's count.
             names = [name for name in names if name in graph.cores or name in graph.detour_routers]
-        level_by_name = {}
-        for level, routers in enumerate(group_routers_by_level(graph)):
-            level_by_name.update(dict.fromkeys(routers, level))
-        self._levels = {name: level_by_name.get(name) for name in names}
+        self._router_sums = load_series.RouterSums(graph)
+        self._levels = {name: self._router_sums.levels[name] for name in names}
         self._rows = {name: row for row, name in enumerate(names)}
         self._places = [graph.places[name, name] for name in names]
         """The row of each recorded router in `Load.amounts`."""
@@ -70,7 +63,7 @@ class Recorder:
         start of the gossip, and once per round."""
         if self._ends_interval(time_ns):
             self._readings.append(self._make_reading(time_ns, load))
-        while len(self._readings) > MAX_INTERVALS + 1:
+        while len(self._readings) > load_series.MAX_INTERVALS + 1:
             self._interval_ns *= 2
             earlier, self._readings = self._readings, []
             for reading in earlier:
@@ -96,10 +89,8 @@ class Recorder:
         return time_ns - self._readings[-1].time_ns >= self._interval_ns - self._round_ns / 2
 
     def _make_reading(self, time_ns: int, load: Load) -> Reading:
-        totals = np.zeros((len(self._rows), 4), np.int64)
-        amounts = load.amounts[self._places]
-        # Add the packets and bytes with application data to those without.
-        totals[:, :2] = amounts[:, :2] + amounts[:, 2:4]
+        totals = np.zeros((len(self._rows), 6), np.int64)
+        totals[:, :4] = self._router_sums.sum_amounts(load.amounts)[self._places]
         for count in load.core:
-            totals[self._rows[count.router], 2:] += count.packets, count.bytes
+            totals[self._rows[count.router], 4:] += count.packets, count.bytes
         return Reading(time_ns, totals)

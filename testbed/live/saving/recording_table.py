@@ -14,7 +14,8 @@ lazy import pandas as pd
 
 lazy from testbed.live.saving.measurement import Measurement
 lazy from testbed.live.saving.recorder import Recording
-lazy from testbed.records.tables import RunTables
+lazy from testbed.records import load_series
+lazy from testbed.records.tables import ROUTER_AMOUNTS, RunTables
 
 
 def merge_recordings(
@@ -49,22 +50,13 @@ def _list_changes(recording: Recording) -> list[dict[str, Any]]:
 
 
 def _make_rows(gossip: int, recording: Recording) -> pd.DataFrame:
-    times_ns = np.array([reading.time_ns for reading in recording.readings])
+    start_ns = recording.readings[0].time_ns
+    times_ns = [reading.time_ns - start_ns for reading in recording.readings]
     totals = np.stack([reading.totals for reading in recording.readings])
-    # The four columns are a router's packets and bytes, and its part of the core's load in each.
-    amounts = np.diff(totals, axis=0).reshape(-1, 4)
-    core = amounts[:, 2:] if recording.has_core else np.full((len(amounts), 2), np.nan)
-    intervals, routers = len(times_ns) - 1, len(recording.levels)
-    return pd.DataFrame(
-        {
-            "gossip": gossip,
-            "time_ns": np.repeat(times_ns[:-1] - times_ns[0], routers),
-            "duration_ns": np.repeat(np.diff(times_ns), routers),
-            "router": [*recording.levels] * intervals,
-            "level": pd.array([*recording.levels.values()] * intervals, "Int64"),
-            "packets": amounts[:, 0],
-            "bytes": amounts[:, 1],
-            "core_packets": core[:, 0],
-            "core_bytes": core[:, 1],
-        }
-    )
+    of_core = ["core_packets", "core_bytes"]
+    names = [*ROUTER_AMOUNTS, *of_core]
+    columns = load_series.subtract_totals(recording.levels, times_ns, totals, names)
+    rows = pd.DataFrame({"gossip": gossip, **columns}).astype({"level": "Int64"})
+    if not recording.has_core:
+        rows[["level_packets", "level_bytes", *of_core]] = np.nan
+    return rows

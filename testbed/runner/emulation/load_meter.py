@@ -3,7 +3,8 @@
 The packets of agents carry their run number, so each run is counted separately. The packets of an
 external program do not, so its runs are counted together, as one batch.
 
-The *core* consists of the routers that connect the subnets. Its load is recorded over time too.
+The *core* consists of the routers that connect the subnets. Its load is recorded over time too,
+and in a small network also that of each router.
 
 A `Replicate` is the record of one run. Its `order` is the start command for the agents, in which
 `run` is the run's number. Its `reasons` say why the run is void. A *session* is a running network
@@ -13,7 +14,8 @@ it is None in real time.
 
 import math
 import time
-from collections.abc import Iterator, Sequence
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise, starmap
 
@@ -31,16 +33,16 @@ _ANY_RUN = -1
 """The key in `Snapshot.counts` for the packets of an external program, which have no run number."""
 
 _READ_AHEAD_NS = 2_000_000
-"""In real time, the core is read this long before a round ends. Faults and synchronous rounds are
-due exactly at that end. A simultaneous reading would delay them, and would count a random part of
-their packets in the wrong round."""
+"""In real time, a reading ends about this long before a round ends. Faults and synchronous rounds
+are due exactly at that end. A simultaneous reading would delay them, and would count a random part
+of their packets in the wrong round."""
 
 _PAUSE_FACTOR = 9
-"""In real time, a reading is followed by a pause that is this many times as long. So a large core
-is read less often than once per round, and does not make the agents late."""
+"""In real time, a reading is followed by a pause that is this many times as long. So many counters
+are read less often than once per round, and does not make the agents late."""
 
-_CoreLoads = tuple[int, dict[int, load_series.Reading]]
-"""The time of a reading on the agents' clock, and the core's load by key in `Snapshot.counts`."""
+_Loads = tuple[int, dict[int, load_series.Reading]]
+"""The time of a reading on the agents' clock, and the load by key in `Snapshot.counts`."""
 
 
 @dataclass(frozen=True)
@@ -66,17 +68,20 @@ class LoadMeter:
         self._session = session
         self._tables = tables
         self.due_ns = math.inf
-        """When `read_if_due` will next read the core, on the agents' clock."""
+        """When `read_if_due` will next read the routers, on the agents' clock."""
         self._series_run: Replicate | None = None
-        """The run in whose rounds the core is read; None if no time series is recorded."""
-        self._series: list[_CoreLoads] = []
-        """The readings during the current runs."""
+        """The run in whose rounds the routers are read; None if no time series is recorded."""
+        self._pending: deque[Callable[[], Snapshot]] = deque()
+        """The readings during the current runs. They are converted only afterwards, because that
+        takes longer than reading."""
+        self._series: list[_Loads] = []
+        """The converted readings."""
         self._reading_cpu_ns = 0
         """The CPU time that the last of these readings took."""
 
     def begin_time_series(self, run: Replicate) -> None:
-        """Schedules readings of the core in the rounds of a run that has just started, if its cell
-        needs the load over time. They also cover the runs that share the network with it."""
+        """Schedules readings in the rounds of a run that has just started, if its cell needs the
+        load over time. They also cover the runs that share the network with it."""
         if is_read_each_round(run.cell):
             self._series_run = run
             self._schedule_reading(run.start_ns)
@@ -84,34 +89,40 @@ class LoadMeter:
     def _schedule_reading(self, after_ns: int) -> None:
         assert self._series_run is not None
         start_ns, round_s = self._series_run.start_ns, self._series_run.order.round_s
-        ahead_ns = 0 if self._session.virtual_time_fleet else _READ_AHEAD_NS
+        ahead_ns = 0 if self._session.virtual_time_fleet else _READ_AHEAD_NS + self._reading_cpu_ns
         next_ns = load_series.find_next_reading_ns(after_ns + ahead_ns - start_ns, round_s)
         self.due_ns = start_ns + next_ns - ahead_ns
 
     def read_if_due(self, fault_in_s: float = math.inf) -> None:
-        """Reads the core if that is due. The reading waits if it would delay a fault, which is due
-        in `fault_in_s` seconds."""
+        """Reads the routers if that is due. The reading waits if it would delay a fault, which is
+        due in `fault_in_s` seconds."""
         now_ns = self._session.now_ns()
         if now_ns < self.due_ns or fault_in_s * 1e9 < self._reading_cpu_ns:
             return
         began_ns = time.thread_time_ns()
-        self._series.append(self._sum_core(self.read(all_routers=False)))
+        self._pending.append(self._read_raw(load_series.records_each_router(self._session.graph)))
         if not self._session.virtual_time_fleet:
             self._reading_cpu_ns = time.thread_time_ns() - began_ns
         self._schedule_reading(now_ns + (1 + _PAUSE_FACTOR) * self._reading_cpu_ns)
 
-    def _sum_core(self, snapshot: Snapshot) -> _CoreLoads:
-        loads_by_key = {}
-        for key in snapshot.counts:
-            loads_by_key[key] = load_series.sum_counts(0, self._select_core_counts(snapshot, key))
-        return snapshot.time_ns, loads_by_key
+    def _sum_load(
+        self, time_ns: int, snapshot: Snapshot, counter_key: int, cell: Cell
+    ) -> load_series.Reading:
+        core_counts, amounts = self._select_core_counts(snapshot, counter_key), None
+        if load_series.records_each_router(self._session.graph):
+            amounts = self._sum_amounts(snapshot, counter_key, cell)
+        return load_series.sum_counts(time_ns, core_counts, amounts)
 
     def _add_series(
         self, counter_key: int, run: Replicate, before: Snapshot, after: Snapshot
     ) -> None:
-        """Records the core's load over time, from the readings between `before` and `after`."""
+        """Records the load over time, from the readings between `before` and `after`."""
         if self._series_run is None:
             return
+        while self._pending:
+            snapshot = self._pending.popleft()()
+            by_key = {key: self._sum_load(0, snapshot, key, run.cell) for key in snapshot.counts}
+            self._series.append((snapshot.time_ns, by_key))
         first_ns, last_ns = before.time_ns - run.start_ns, after.time_ns - run.start_ns
         if counter_key != _ANY_RUN:
             # Agents send only during their run. Its last interval gets the packets that were
@@ -119,17 +130,22 @@ class LoadMeter:
             last_ns = run.stop_ns - run.start_ns
             if self._session.virtual_time_fleet or not run.order.warm_up_s:
                 first_ns = 0
-        readings = [load_series.sum_counts(first_ns, self._select_core_counts(before, counter_key))]
+        readings = [self._sum_load(first_ns, before, counter_key, run.cell)]
         for time_ns, loads_by_key in self._series:
             load = loads_by_key.get(counter_key, readings[0])
             readings.append(load._replace(time_ns=time_ns - run.start_ns))
-        last = load_series.sum_counts(last_ns, self._select_core_counts(after, counter_key))
+        last = self._sum_load(last_ns, after, counter_key, run.cell)
         self._tables.add_series(run, [*readings, last])
 
     def read(self, *, all_routers: bool = True) -> Snapshot:
         """Reads the packet counters of all routers, or without `all_routers` only the counters
         needed for the core's load. If there is no core, the root router is read instead."""
+        return self._read_raw(all_routers)()
+
+    def _read_raw(self, all_routers: bool) -> Callable[[], Snapshot]:
+        """Reads like `read`, and returns a function that converts the readings. Call it once."""
         session, graph, snapshot = self._session, self._session.graph, Snapshot()
+        readings = []
         # Detour routers are outside the core, but send some packets back into it. Their counters
         # are needed to count such packets only once.
         routers = sorted(graph.cores or [graph.core.name]) + sorted(graph.detour_routers)
@@ -138,13 +154,19 @@ class LoadMeter:
         for router in dict.fromkeys(routers):
             if session.run_counters is None:
                 time_ns = time.monotonic_ns()
-                counts_by_run = {_ANY_RUN: session.counters.read(router)}
+                snapshot.counts.setdefault(_ANY_RUN, []).extend(session.counters.read(router))
             else:
-                time_ns, counts_by_run = session.run_counters.read(router)
+                readings.append(session.run_counters.take_reading(router))
+                time_ns = readings[-1].time_ns
             snapshot.times_ns[router] = session.now_ns() if session.virtual_time_fleet else time_ns
-            for run, counts in counts_by_run.items():
-                snapshot.counts.setdefault(run, []).extend(counts)
-        return snapshot
+
+        def convert() -> Snapshot:
+            for reading in readings:
+                for run, counts in reading.counts.items():
+                    snapshot.counts.setdefault(run, []).extend(counts)
+            return snapshot
+
+        return convert
 
     def read_at(self, time_ns: int) -> Snapshot:
         """Waits until a monotonic time, and reads all routers."""
@@ -211,14 +233,18 @@ class LoadMeter:
                 for snapshot in snapshots
             ]
             self._tables.add_batch(group, samples)
-            self._tables.add_series(group[0], [*starmap(load_series.sum_counts, samples)])
+            readings = [*starmap(load_series.sum_counts, samples)]
+            amounts = {}
+            for index in full_snapshots:
+                amounts[index] = self._sum_amounts(snapshots[index], counter_key, group[0].cell)
+                readings[index] = readings[index]._replace(amounts=amounts[index])
+            self._tables.add_series(group[0], readings)
             for first, last in pairwise(full_snapshots):
                 before, after = snapshots[first], snapshots[last]
                 lengths_ns = np.array(
                     [after.times_ns[router] - before.times_ns[router] for router in routers]
                 )
-                amounts = self._subtract_readings(before, after, counter_key, group[0].cell)
-                self._tables.add_load(group, amounts, lengths_ns, last - 1)
+                self._tables.add_load(group, amounts[last] - amounts[first], lengths_ns, last - 1)
         self._clear_counters(runs)
 
     def _group_runs(self, runs: Sequence[Replicate]) -> Iterator[tuple[int, Sequence[Replicate]]]:
@@ -236,16 +262,14 @@ class LoadMeter:
         self, before: Snapshot, after: Snapshot, counter_key: int, cell: Cell
     ) -> loads.TrafficCounts:
         """Returns the packets and bytes that were counted between two readings."""
+        old, new = (self._sum_amounts(each, counter_key, cell) for each in (before, after))
+        return new - old
+
+    def _sum_amounts(self, snapshot: Snapshot, counter_key: int, cell: Cell) -> loads.TrafficCounts:
         # `data_types` are the message types that carry a payload. `with_own` adds columns for the
         # traffic that a link got from its router's own subnets, or that returned to the core.
-        graph, data_types = self._session.graph, loads.data_types(cell)
-        old, new = (
-            loads.sum_traffic_counts(
-                graph, reading.counts.get(counter_key, ()), data_types, with_own=True
-            )
-            for reading in (before, after)
-        )
-        return new - old
+        counts, data_types = snapshot.counts.get(counter_key, ()), loads.data_types(cell)
+        return loads.sum_traffic_counts(self._session.graph, counts, data_types, with_own=True)
 
     def _clear_counters(self, runs: Sequence[Replicate]) -> None:
         """Frees the routers' counters for the next runs. Voids these runs if a router could not

@@ -7,9 +7,9 @@ is the command that starts the run on the agents. Its `reasons` say why the run 
 crashed agents that `Session.deaths` reports. A *horizon* is a run's time limit.
 
 The packet counters of all routers are read before and after a group of disseminations or streams.
-In streams and under timed faults, the core is also read in each round. In a saturated cell, the
-counters are read while the runs go on: the core usually in each round, and the other routers less
-often.
+In streams and under timed faults, they are also read in each round, but in a large network only at
+the core. In a saturated cell, the counters are read while the runs go on: the core usually in each
+round, and the other routers less often.
 """
 
 import math

@@ -99,7 +99,12 @@ class Workloads(RunTableBuffer):
     def _attach_meter(self, simulation: Simulation, run: Replicate) -> None:
         if self._reads_each_round:
             find_next_ns = partial(load_series.find_next_reading_ns, round_s=run.order.round_s)
-            simulation.meter = Meter(simulation.paths.traffic, run.start_ns, find_next_ns)
+            graph, sum_amounts = simulation.network.graph, None
+            if load_series.records_each_router(graph):
+                has_returns = bool(graph.detour_routers)
+                sum_amounts = partial(Traffic.amounts, graph=graph, data=(), with_own=has_returns)
+            traffic = simulation.paths.traffic
+            simulation.meter = Meter(traffic, run.start_ns, find_next_ns, sum_amounts)
 
     def _finish_run(
         self, replicate: Replicate, simulation: Simulation, quiet: bool = False
@@ -202,12 +207,17 @@ class Workloads(RunTableBuffer):
             self.progress.advance(planned.expected_s / len(runs))
             samples = _accumulate_core_counts(times_ns, traffics)
             self.add_batch([replicate], samples)
-            self.add_series(replicate, [*starmap(load_series.sum_counts, samples)])
+            readings = [*starmap(load_series.sum_counts, samples)]
+            total = _sum_by_place(Traffic(), network.graph, cell)
+            readings[0] = readings[0]._replace(amounts=total)
             for first, last in pairwise(map(at_core.index, everywhere)):
                 for traffic in traffics[first + 1 : last]:
                     traffics[last].take(traffic)
                 amounts = _sum_by_place(traffics[last], network.graph, cell)
                 self.add_load([replicate], amounts, times_ns[last] - times_ns[first], last - 1)
+                total = total + amounts
+                readings[last] = readings[last]._replace(amounts=total)
+            self.add_series(replicate, readings)
 
 
 class Tally:

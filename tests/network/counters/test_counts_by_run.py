@@ -19,6 +19,7 @@ from testbed.emulator.counters.by_run import RunCounters
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.network import Network
 from tests.network.traffic import two_subnets
+from tests.unit.testbed.records.test_load_series import assert_routers_add_up
 
 pytestmark = pytest.mark.network
 
@@ -103,6 +104,7 @@ def test_the_series_equals_a_capture_interval_by_interval(tmp_path: Path, kind, 
         for read_s, total in zip(reads_s, totals, strict=True):
             assert (times_s < read_s - 0.05).sum() <= total <= (times_s < read_s + 0.05).sum()
         assert len(series) > 5
+    assert_routers_add_up(result)
 
 
 def send(net: Network, envelopes: Sequence[tuple[int, int]]) -> None:
@@ -128,11 +130,11 @@ def test_every_bit_of_run_and_type_is_counted_also_in_a_long_listing() -> None:
     with Network(graph) as net, closing(RunCounters(net, graph)) as counters:
         send(net, envelopes)
         for router in graph.routers:
-            _, by_run = counters.read(router.name)
+            by_run = counters.take_reading(router.name).counts
             counted = {(run, each.type): each.packets for run in by_run for each in by_run[run]}
             assert counted == Counter(envelopes)
         assert counters.clear() == []
-        assert counters.read("r0")[1] == {}
+        assert counters.take_reading("r0").counts == {}
 
 
 @pytest.mark.in_lab
@@ -140,10 +142,10 @@ def test_a_full_set_is_reported_once_and_loses_no_datagram() -> None:
     graph = two_subnets(2)
     with Network(graph) as net, closing(RunCounters(net, graph, size=4)) as counters:
         send(net, [(run, 16) for run in range(7)])
-        counters.read("r0")
+        counters.take_reading("r0")
         assert (
             "r0: counted 7 datagrams, but the per-run counters add up to 4" in counters.clear()[0]
         )
         send(net, [(run, 16) for run in range(7, 11)])
-        assert sorted(counters.read("r0")[1]) == [7, 8, 9, 10]
+        assert sorted(counters.take_reading("r0").counts) == [7, 8, 9, 10]
         assert counters.clear() == []

@@ -1,4 +1,4 @@
-"""The table `timeline` has the core's load in each interval of a run."""
+"""The tables `timeline` and `router_timeline` have the load in each interval of a run."""
 
 from __future__ import annotations
 
@@ -31,6 +31,39 @@ def assert_adds_up(result: testbed.Result) -> None:
     sums = result.timeline.groupby("run")[columns].sum()
     assert sums.to_dict() == result.runs.set_index("run")[columns].to_dict()
     assert sums.all(axis=None)
+    assert_routers_add_up(result)
+
+
+def assert_routers_add_up(result: testbed.Result) -> None:
+    tables = result.tables
+    series, totals = (
+        table.groupby(["batch", "router"])[["packets", "bytes"]].sum()
+        for table in (tables.router_timeline, tables.routers)
+    )
+    assert series.to_dict() == totals.to_dict()
+    assert series.any(axis=None)
+
+
+def test_a_router_below_the_core_has_the_packets_of_its_subnet(tmp_path) -> None:
+    result = simulate(tmp_path, STREAM, OUTAGE, repeats=1)
+    sends = result.events.query("event == 'send'")
+    # During the outage, r2 has no route to the other subnet.
+    sends = sends.query("(host >= 4 and peer >= 4) or not 1e9 <= time_ns < 2e9")
+    sends = sends.query("host >= 4 or peer >= 4")
+    expected = sends.groupby(sends["time_ns"] // 200_000_000 * 200_000_000).size()
+    rows = result.tables.router_timeline.query("router == 'r2' and level == 1 and packets > 0")
+    assert rows.set_index("time_ns")["packets"].to_dict() == expected.to_dict()
+    assert_adds_up(result)
+
+
+def test_a_level_counts_a_packet_where_it_leaves_the_level(tmp_path) -> None:
+    (chain := tmp_path / "chain.csv").write_text("source,target\na,b\nb,c\nc,d\n")
+    result = simulate(tmp_path, STREAM, topology=str(chain), core="a,b", repeats=1)
+    sends = result.events.query("event == 'send'")
+    first, last = (sends[["host", "peer"]].agg(end, axis=1) // 2 for end in ("min", "max"))
+    by_level = result.tables.router_timeline.groupby("level")["level_packets"].sum()
+    assert by_level[0] == (first <= 1).sum()
+    assert by_level[1] == ((first <= 2) & (last >= 2)).sum()
 
 
 @pytest.mark.thorough

@@ -15,6 +15,7 @@ from testbed.analysis.queries import cell_conditions, streams
 from testbed.analysis.theory.network_load import network_load
 from testbed.emulator.counters import copies
 from testbed.records.fidelity.packet_counts import Count, select_leaving_core
+from testbed.records.load_series import RouterSums
 from testbed.records.loads import sum_traffic_counts
 from testbed.reports.plots.view import View
 from testbed.simulator.events import unicast_paths
@@ -73,6 +74,11 @@ def test_counters_simulator_prediction_and_line_agree_with_a_count_by_hand(seed)
     assert sum(each.packets[1] for each in paths.crossings.values()) == expected
     simulated = paths.traffic.amounts(graph, {1}, with_own=True)
     assert (simulated == sum_traffic_counts(graph, counts, {1}, with_own=True)).all()
+    parts = RouterSums(graph).sum_amounts(simulated)[:, 2]
+    # Unlike the core's load, that of level 0 includes the packets within a core router's subnet.
+    local = [(a, b) for a, b in by_pair if graph.host(a).subnet == graph.host(b).subnet]
+    added = sum(not graph.cores.isdisjoint(graph.path(*pair)) for pair in local)
+    assert sum(parts[graph.numbers[name]] for name in graph.cores) == expected + added
 
     assert network_load(graph, "uniform", graph.nodes - 1).core == pytest.approx(expected)
     twice = {", ".join(graph.path(*pair)) for pair, count in by_pair.items() if count > 1}

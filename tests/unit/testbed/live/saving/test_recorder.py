@@ -28,7 +28,7 @@ def test_intervals_double_beyond_250_rounds(rounds: int, length: int) -> None:
         recorder.add(number * SECOND_NS, load := make_load(GRAPH, 3 * number))
     readings = recorder.make_recording(rounds * SECOND_NS, load, [], "").readings
     assert [each.time_ns / SECOND_NS for each in readings] == [*range(0, rounds + 1, length)]
-    assert {*np.diff([each.totals[0, 2] for each in readings])} == {3 * length}
+    assert {*np.diff([each.totals[0, 4] for each in readings])} == {3 * length}
 
 
 def test_a_large_network_records_only_its_core() -> None:
