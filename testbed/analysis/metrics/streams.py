@@ -194,9 +194,7 @@ def longest_silence(tables: RunTables) -> pd.Series[float]:
     runs = streams.select_streams(tables).set_index("run")
     if runs.empty:
         return pd.Series(float("nan"), index=tables.runs["run"])
-    pairs = streams.tabulate_first_deliveries(tables).merge(
-        streams.tabulate_multicasts(tables), on=streams.NAME
-    )
+    pairs = streams.tabulate_first_deliveries(tables)
     pairs["at_s"] = pairs["sent_ns"] / 1e9 + pairs["delay_s"]
     each = pairs.sort_values("at_s").groupby(["run", "host"])["at_s"]
     gaps = each.diff().groupby(pairs["run"]).max()

@@ -39,20 +39,24 @@ def count_multicasts(tables: RunTables) -> pd.Series[float]:
 
 @cached_frame
 def tabulate_arrivals(tables: RunTables) -> pd.DataFrame:
-    """Returns each arrival of a multicast at a correct node, as columns run, host and seconds,
-    sorted by run and seconds. A correct source has its own multicast after 0 seconds."""
+    """Returns each arrival of a multicast at a correct node, as columns run, host, seconds and
+    sent_s, sorted by run and seconds. A correct source has its own multicast after 0 seconds.
+    `sent_s` is the time of sending in a stream, and otherwise 0."""
     single = spread.select_correct_nodes(tables, spread.tabulate_delays(tables))
     periods_s = look_up_runs(get_run_column(tables, "round_s"), single["run"])
-    parts = [(single["run"], single["host"], single["delay"].to_numpy() * periods_s)]
+    delays_s = single["delay"].to_numpy() * periods_s
+    parts = [(single["run"], single["host"], delays_s, np.zeros(len(single)))]
     if streams.has_streams(tables):
         pairs, sent = streams.tabulate_first_deliveries(tables), streams.tabulate_multicasts(tables)
         own = spread.select_correct_nodes(tables, sent.rename(columns={"origin": "host"}))
-        parts += [(pairs["run"], pairs["host"], pairs["delay_s"].to_numpy())]
-        parts += [(own["run"], own["host"], np.zeros(len(own)))]
-    run, host, seconds = (np.concatenate(columns) for columns in zip(*parts, strict=True))
+        for rows in pairs, own.assign(delay_s=0.0):
+            parts += [
+                (rows["run"], rows["host"], rows["delay_s"], rows["sent_ns"].to_numpy() / 1e9)
+            ]
+    run, host, seconds, sent_s = (np.concatenate(columns) for columns in zip(*parts, strict=True))
     order = np.lexsort((seconds, run))
     numbers = {"run": run[order].astype(int), "host": host[order].astype(int)}
-    return pd.DataFrame({**numbers, "seconds": seconds[order].round(9)})
+    return pd.DataFrame({**numbers, "seconds": seconds[order].round(9), "sent_s": sent_s[order]})
 
 
 def split_arrivals_by_run(tables: RunTables) -> Iterator[tuple[int, NDArray[np.float64], int]]:
@@ -80,7 +84,7 @@ def compute_seconds_to_reach(tables: RunTables, percent: int | Fraction) -> pd.S
 @cached_frame
 def tabulate_latencies(tables: RunTables) -> pd.DataFrame:
     """Returns a row for each delivery that was due in a valid run, with the columns cell, run,
-    seconds and at_least_s.
+    sent_s, seconds and at_least_s.
 
     A missing delivery has infinite `seconds`. Unless its multicast died out, its latency is
     unknown, and `at_least_s` is how long the run waited for it. Otherwise the two are equal.
@@ -95,6 +99,7 @@ def tabulate_latencies(tables: RunTables) -> pd.DataFrame:
         {
             "cell": look_up_runs(get_run_column(tables, "cell"), run).astype(int),
             "run": run,
+            "sent_s": np.append(arrivals["sent_s"], np.repeat(missing["sent_ns"] / 1e9, counts)),
             "seconds": np.append(arrivals["seconds"], np.full(counts.sum(), np.inf)),
             "at_least_s": np.append(arrivals["seconds"], np.repeat(waited_s.to_numpy(), counts)),
         }

@@ -67,15 +67,15 @@ def tabulate_multicasts(tables: RunTables) -> pd.DataFrame:
 @cached_frame
 def tabulate_first_deliveries(tables: RunTables) -> pd.DataFrame:
     """Returns the first delivery of each multicast at each correct node but its origin, as columns
-    run, origin, sequence, host and delay_s."""
+    run, origin, sequence, host, sent_ns and delay_s."""
     sent = tabulate_multicasts(tables)
     if sent.empty:
-        return pd.DataFrame(columns=[*NAME, "host", "delay_s"], dtype="float64")
+        return pd.DataFrame(columns=[*NAME, "host", "sent_ns", "delay_s"], dtype="float64")
     of_streams = tables.deliveries[tables.deliveries["run"].isin(sent["run"])]
     first = of_streams.groupby([*NAME, "host"])["time_ns"].min().reset_index()
     deliveries = first[first["host"] != first["origin"]].merge(sent, on=NAME)
     deliveries["delay_s"] = (deliveries["time_ns"] - deliveries["sent_ns"]) / 1e9
-    return select_correct_nodes(tables, deliveries.drop(columns=["time_ns", "sent_ns"]))
+    return select_correct_nodes(tables, deliveries.drop(columns="time_ns"))
 
 
 @cached_frame

@@ -1,9 +1,11 @@
-"""Draws the core's load of saved live gossip from its start until its save, with one line per
-gossip. Faults and changes of links are labelled above the axes."""
+"""Draws the load of saved live gossip from its start until its save. The core's load has one line
+per gossip. Split by router or level, each gossip has a panel. Faults and changes of links are
+labelled above the axes."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import product, starmap
 from typing import Any, NamedTuple
 
 lazy import numpy as np
@@ -13,13 +15,16 @@ lazy from matplotlib.figure import Figure
 lazy from matplotlib.lines import Line2D
 
 lazy from testbed.analysis.queries.load import recording
+lazy from testbed.errors import UsageError
 lazy from testbed.evaluation.rows import row_settings
 lazy from testbed.records.tables import RunTables
 lazy from testbed.reports.plots import plotted_values
-lazy from testbed.reports.plots.general import drawing, scales
+lazy from testbed.reports.plots.general import drawing, labels, layout, scales
 lazy from testbed.reports.plots.style import live_labels, text_fitting, theme, user_axes
 lazy from testbed.reports.plots.style.renaming import rename
-lazy from testbed.reports.plots.view import View
+lazy from testbed.reports.plots.time_quantities import LOADS, Split
+lazy from testbed.reports.plots.view import INK, View
+lazy from testbed.spelling import spell_option
 
 _CHANGES_IN_CAPTION = 12
 """The caption lists this many changes, which take about three lines."""
@@ -27,44 +32,40 @@ _CAPTION_SETTINGS = ("nodes", "topology", "fan_out", "round_s")
 """The caption names these settings if all lines share them."""
 
 
-class Load(NamedTuple):
-    """A unit of the core's load, and the column from which it is computed."""
-
-    column: str
-    unit: str
-    is_per_round: bool = False
-    factor: float = 1.0
-
-
-LOADS = {
-    "core_packets_per_round": Load("core_packets", "packets per round", is_per_round=True),
-    "core_packets_per_second": Load("core_packets", "packets per second"),
-    "core_bytes_per_round": Load("core_bytes", "bytes per round", is_per_round=True),
-    "core_bytes_per_second": Load("core_bytes", "bytes per second"),
-    "core_mbit_per_second": Load("core_bytes", "Mbit/s", factor=8e-6),
-}
+class _Line(NamedTuple):
+    gossip: int
+    """The index in `RecordedLoad.gossips`."""
+    labels: dict[str, str]
+    """Its router or level; empty for the core."""
+    intervals: pd.DataFrame
+    """Its rows of `RecordedGossip.sum_load`."""
 
 
 @dataclass
 class RecordedLoad:
-    """The lines of some gossips. Each has its rows of `RecordedGossip.sum_core_load`."""
+    """The lines of some gossips."""
 
     gossips: Sequence[recording.RecordedGossip]
-    intervals: Sequence[pd.DataFrame]
+    lines: Sequence[_Line]
     view: View
+    split: Split
     axis_notes: dict[str, None] = field(default_factory=dict)
     """Sentences for the caption, as an ordered set."""
 
     @classmethod
-    def collect(cls, tables: Sequence[RunTables], view: View) -> RecordedLoad | None:
-        """Returns None if the core's load of no gossip was recorded."""
-        gossips, intervals = [], []
-        for each in tables:
-            for gossip in recording.list_gossips(each):
-                if len(rows := gossip.sum_core_load()):
-                    gossips.append(gossip)
-                    intervals.append(rows)
-        return cls(gossips, intervals, view) if gossips else None
+    def collect(cls, tables: Sequence[RunTables], view: View, split: Split) -> RecordedLoad | None:
+        """Returns None if this load was recorded for no gossip."""
+        gossips: list[recording.RecordedGossip] = []
+        lines: list[_Line] = []
+        for gossip in (gossip for each in tables for gossip in recording.list_gossips(each)):
+            own = []
+            for names, group in split.list_groups(gossip.cells[0].graph):
+                if len(rows := gossip.sum_load(group)):
+                    own.append(_Line(len(gossips), names, rows))
+            if own:
+                gossips.append(gossip)
+                lines += own
+        return cls(gossips, lines, view, split) if gossips else None
 
     @cached_property
     def _settings(self) -> list[dict[str, Any]]:
@@ -72,7 +73,7 @@ class RecordedLoad:
 
     @cached_property
     def _names(self) -> list[str]:
-        """The legend's text of each line. If there are many, equal names share a style."""
+        """The name of each gossip. If there are many, equal names share a style."""
         names = []
         for gossip, own in zip(self.gossips, self._settings, strict=True):
             name = rename(live_labels.name_line(gossip.protocol, own, self._settings))
@@ -83,70 +84,92 @@ class RecordedLoad:
             return [rename(gossip.protocol) for gossip in self.gossips]
         return names
 
+    def _identify(self, line: _Line) -> tuple[str, str]:
+        """Returns the protocol that selects a line's style, if any, and its text in the legend."""
+        if line.labels:
+            return "", rename(", ".join(starmap(labels.format_setting, line.labels.items())))
+        return self.gossips[line.gossip].protocol, self._names[line.gossip]
+
     @cached_property
-    def _styles(self) -> list[dict[str, Any]]:
-        keys = [(each.protocol, name) for each, name in zip(self.gossips, self._names, strict=True)]
-        styles = theme.line_styles([*dict.fromkeys(keys)])
+    def _styles(self) -> dict[tuple[str, str], dict[str, Any]]:
+        styles = theme.line_styles([*dict.fromkeys(map(self._identify, self.lines))])
         width = theme.scale_mark(1.5)
-        return [{"color": styles[k].colour, "linestyle": styles[k].line, "lw": width} for k in keys]
+        return {k: {"color": s.colour, "linestyle": s.line, "lw": width} for k, s in styles.items()}
 
     def make_figure(self, metrics: Sequence[str]) -> Figure:
-        """Returns a figure with a panel for each key of `LOADS` in `metrics`."""
+        """Returns a figure with panels for each key of `LOADS` in `metrics`."""
+        has_own_panels = self.split.settings and len(self.gossips) > 1
+        contents = [*product(metrics, range(len(self.gossips)) if has_own_panels else [None])]
+        if len(contents) > layout.MAX_PANELS * len(metrics):
+            raise UsageError(
+                f"{self.split.option}: {len(self.gossips)} gossips are too many for one plot; "
+                f"select some with {spell_option('where')}"
+            )
         font_inches = theme.text_size() / 72
         width = theme.paper_width() or drawing.SCREEN_WIDTHS[1]
         panel_size = width / font_inches - 5.6, 13 if theme.paper_size() else 18
-        height = font_inches * len(metrics) * (panel_size[1] + 3.6)
-        positions = [(row, 0) for row in range(len(metrics))]
+        height = font_inches * len(contents) * (panel_size[1] + 3.6)
+        positions = [(row, 0) for row in range(len(contents))]
         figure, panels = theme.make_grid_canvas(positions, width, height)
-        for axes, metric in zip(panels, metrics, strict=True):
+        for axes, (metric, gossip) in zip(panels, contents, strict=True):
             size = panel_size if axes.figure is figure else text_fitting.measure_axes(axes)
-            height += self.draw_panel(axes, metric, size)
+            height += self.draw_panel(axes, metric, size, gossip)
         figure.set_figheight(height)
-        theme.set_title(figure, "", "core load over time")
+        theme.set_title(figure, "", f"{self.split.title} over time")
         theme.set_footnote(figure, self.make_caption())
         text_fitting.add_legend_above_panels(figure, panels, self.make_legend())
         plotted_values.attach_table(figure, self.make_table(metrics))
         return figure
 
-    def draw_panel(self, axes: Axes, metric: str, panel_size: Sequence[float]) -> float:
-        """Draws all lines, and returns the height of the labels above the axes, in inches."""
-        curves, marks = [*self._compute_curves(metric)], []
-        for gossip, curve, style in zip(self.gossips, curves, self._styles, strict=True):
+    def draw_panel(
+        self, axes: Axes, metric: str, panel_size: Sequence[float], gossip: int | None = None
+    ) -> float:
+        """Draws the lines of the gossip with this index, or all lines. Returns the height of the
+        labels above the axes, in inches."""
+        curves, marks = [self._compute_curve(line, metric) for line in self.lines], []
+        for line, curve in zip(self.lines, curves, strict=True):
+            if gossip not in (None, line.gossip):
+                continue
             edges_s = np.append(curve["time_s"], (curve["time_s"] + curve["duration_s"]).iloc[-1])
             loads = np.append(curve["value"], curve["value"].iloc[-1])
+            style = self._styles[self._identify(line)]
             axes.plot(edges_s, loads, drawstyle="steps-post", **style)
-            for time_s, text in gossip.changes:
-                marks.append(live_labels.Mark(time_s, text, style["color"]))
+            colour, changes = style["color"], self.gossips[line.gossip].changes
+            own = [live_labels.Mark(*each, INK if line.labels else colour) for each in changes]
+            marks = own if line.labels else marks + own  # the routers share their gossip's changes
         every = pd.concat(curves)
         ends_s = every["time_s"] + every["duration_s"]
-        y_label = f"core load ({LOADS[metric].unit})"
+        y_label = f"{self.split.kind} load ({LOADS[metric].unit})"
+        started = "the gossip" if gossip is None else f"gossip {self._names[gossip]}"
         self._set_axis(axes, "y", [*every["value"]], y_label, panel_size[1])
-        self._set_axis(axes, "x", [*ends_s], "time since the gossip started (s)", panel_size[0])
+        self._set_axis(axes, "x", [*ends_s], f"time since {started} started (s)", panel_size[0])
         height, omitted = live_labels.mark_changes(axes, marks, panel_size[0])
         self.axis_notes[live_labels.describe_omitted_labels(omitted)] = None
         return height
 
     def make_legend(self) -> text_fitting.Entries:
-        styles = dict(zip(self._names, self._styles, strict=True))
-        if len(self.gossips) == 1 and not self.gossips[0].is_late:
+        if len(self.gossips) == 1 and not (self.gossips[0].is_late or self.split.settings):
             return []
-        return [(Line2D([], [], **style), name) for name, style in styles.items()]
+        return [(Line2D([], [], **style), name) for (_, name), style in self._styles.items()]
 
     def make_table(self, metrics: Sequence[str]) -> pd.DataFrame:
         """Returns the numbers for the CSV file."""
         frames = []
-        for metric in metrics:
-            for gossip, curve in zip(self.gossips, self._compute_curves(metric), strict=True):
-                names = {"protocol": gossip.protocol, "gossip": gossip.number, "metric": metric}
-                frames.append(pd.DataFrame(names, curve.index).join(curve))
+        for metric, line in product(metrics, self.lines):
+            gossip, curve = self.gossips[line.gossip], self._compute_curve(line, metric)
+            names = {"protocol": gossip.protocol, "gossip": gossip.number, **line.labels}
+            frames.append(pd.DataFrame(names | {"metric": metric}, curve.index).join(curve))
         return pd.concat(frames, ignore_index=True)
 
     def make_caption(self) -> str:
-        lengths_s = [f"{rows['duration_s'].median():.2g}" for rows in self.intervals]
+        lengths_s = [f"{line.intervals['duration_s'].median():.2g}" for line in self.lines]
         sentences = [
-            "Each line is one gossip until its save, and counts all its rumors, in intervals of "
-            f"{theme.join_distinct(lengths_s)} s."
+            "Each line covers one gossip until its save, and counts all its rumors, in intervals "
+            f"of {theme.join_distinct(lengths_s)} s.",
+            self.split.note,
         ]
+        if self.split.settings and len(self.gossips) == 1 and self.gossips[0].is_late:
+            sentences.append("The machine was late.")
         if changes := recording.describe_changes(self.gossips, _CHANGES_IN_CAPTION):
             sentences.append(f"Changes: {changes}.")
         sentences += self.axis_notes
@@ -163,12 +186,11 @@ class RecordedLoad:
         )
         return " ".join(filter(None, sentences))
 
-    def _compute_curves(self, metric: str) -> Iterator[pd.DataFrame]:
-        load = LOADS[metric]
-        for gossip, rows in zip(self.gossips, self.intervals, strict=True):
-            factor = load.factor * (gossip.round_s if load.is_per_round else 1)
-            values = factor * rows[load.column] / rows["duration_s"]
-            yield rows[["time_s", "duration_s"]].assign(value=values)
+    def _compute_curve(self, line: _Line, metric: str) -> pd.DataFrame:
+        load, rows = LOADS[metric], line.intervals
+        factor = load.factor * (self.gossips[line.gossip].round_s if load.is_per_round else 1)
+        values = factor * rows[load.column] / rows["duration_s"]
+        return rows[["time_s", "duration_s"]].assign(value=values)
 
     def _set_axis(
         self, axes: Axes, name: str, values: Sequence[float], label: str, length: float
@@ -178,7 +200,7 @@ class RecordedLoad:
             scale, label = scale.as_log(values), label.replace(")", ", log scale)")
             if 0 in values:
                 linear = f"is linear from 0 to {scale.format_tick(scale.linear_below)}"
-                self.axis_notes[user_axes.report_zero(name, "core load", linear)] = None
+                self.axis_notes[user_axes.report_zero(name, self.split.title, linear)] = None
         scale.apply(axis, name, length)
         if user_label := getattr(self.view, f"{name}label"):
             self.axis_notes[user_axes.describe_replaced_label(name, label)] = None

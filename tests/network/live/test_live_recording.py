@@ -13,6 +13,7 @@ import testbed
 from testbed.emulator.network.nodes import open_node_netns
 from testbed.errors import UsageError
 from testbed.live.gossip import get_gossip_state
+from testbed.reports.plots import plotted_values
 from tests.network.capture import Ring
 
 pytestmark = [
@@ -76,6 +77,9 @@ def test_in_virtual_time_each_round_has_the_calculated_load(start_network, tmp_p
     # Each host sends to one host of its own region, and to two of the other region.
     assert [*by_level[changed - 1]] == [8, 4 + 2 * 8, 2 * 12]
     assert [*by_level[changed + 1]] == [0, 4 + 8, 12 + 4]
+    for hue, name, load in ("level", "1", 4 + 8), ("router", "r0 (core)", 0):
+        table = plotted_values.read_table(result.plot(x="time", hue=hue))
+        assert table[table[hue] == name]["value"].iloc[changed + 1] == pytest.approx(load)
     assert "virtual time" in result.plot(x="time", size="column").caption
 
 

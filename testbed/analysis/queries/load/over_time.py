@@ -1,8 +1,9 @@
-"""The core's load over time, from the table `timeline`."""
+"""The load over time, from the tables `timeline` and `router_timeline`."""
 
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 import numpy as np
 import numpy.typing as npt
@@ -13,7 +14,7 @@ from testbed.analysis.queries.load import independent_runs
 from testbed.analysis.stats import estimates
 from testbed.errors import UsageError
 from testbed.records import load_series
-from testbed.records.tables import RunTables, cached_frame
+from testbed.records.tables import ROUTER_AMOUNTS, RunTables, cached_frame
 
 Floats = npt.NDArray[np.float64]
 
@@ -22,40 +23,67 @@ _SLACK = 0.02
 the last reading are never exactly on time."""
 
 
+class RouterSet(NamedTuple):
+    """One router, or all routers of a level."""
+
+    routers: frozenset[str]
+    is_level: bool
+
+
+def sum_load(rows: pd.DataFrame, keys: Sequence[str], group: RouterSet | None) -> pd.DataFrame:
+    """Returns the `packets` and `bytes` of a group of routers, or with None of the core, for each
+    combination of the columns `keys`. A load that was not recorded has no rows."""
+    prefix = "core_"
+    if group:
+        rows, prefix = rows[rows["router"].isin(group.routers)], "level_" if group.is_level else ""
+    amounts = rows[[*keys]].assign(packets=rows[f"{prefix}packets"], bytes=rows[f"{prefix}bytes"])
+    return amounts.dropna().groupby([*keys], as_index=False).sum()
+
+
 @cached_frame
-def tabulate_intervals(tables: RunTables) -> pd.DataFrame:
-    """Returns the rows of `Result.timeline`, without the settings. The concurrent runs of an
-    external program are counted together, and have the number of the first one."""
+def tabulate_intervals(tables: RunTables, *, of_routers: bool = False) -> pd.DataFrame:
+    """Returns the rows of `Result.timeline` without the settings, or such rows for each router. The
+    concurrent runs of an external program are counted together, and have the number of the first
+    one."""
+    rows = tables.router_timeline if of_routers else tables.timeline
+    amounts = ROUTER_AMOUNTS if of_routers else ("core_packets", "core_bytes")
     batches = tables.batches.drop_duplicates("batch").set_index("batch")
-    batches = batches.reindex(index=tables.timeline["batch"], columns=["first_run", "voided"])
+    batches = batches.reindex(index=rows["batch"], columns=["first_run", "voided"])
     runs = tables.runs.set_index("run").reindex(batches["first_run"])
-    time_s = tables.timeline["time_ns"].to_numpy(float) / 1e9
+    time_s = rows["time_ns"].to_numpy(float) / 1e9
     return pd.DataFrame(
         {
             "run": runs.index.to_numpy(int),
             "cell": runs["cell"].to_numpy(int),
             "round": np.rint(time_s / runs["round_s"].to_numpy(float)).astype(int),
             "time_s": time_s,
-            "duration_s": tables.timeline["duration_ns"].to_numpy(float) / 1e9,
-            "core_packets": tables.timeline["core_packets"].to_numpy(int),
-            "core_bytes": tables.timeline["core_bytes"].to_numpy(int),
+            "duration_s": rows["duration_ns"].to_numpy(float) / 1e9,
+            **({"router": rows["router"].array} if of_routers else {}),
+            **{name: rows[name].to_numpy(int) for name in amounts},
             "voided": batches["voided"].to_numpy(bool),
         }
     )
 
 
-def require_series(tables: Sequence[RunTables], asked: str) -> None:
+def require_series(tables: Sequence[RunTables], asked: str, *, of_routers: bool = False) -> None:
     """Raises `UsageError` with the reason if no run has a series. `asked` begins the message."""
-    if any(len(each.timeline) for each in tables):
+    if any(len(each.router_timeline if of_routers else each.timeline) for each in tables):
         return
     cells = [cell for each in tables for cell in cell_conditions.read_conditions(each).values()]
-    if not any(cell.graph.cores for cell in cells):
+    if of_routers and not any(load_series.records_each_router(cell.graph) for cell in cells):
+        reason = (
+            f"only the core is recorded over time with more than {load_series.MAX_ROUTERS} "
+            f"routers, and their network has {min(len(cell.graph.routers) for cell in cells)}; "
+            "omit this option, or do not plot against time"
+        )
+    elif not any(cell.graph.cores for cell in cells):
         reason = "their network has no core; name its routers with the setting core"
     elif any(cell.is_live or cell.run.kind != "dissemination" for cell in cells) or any(
         fault.is_timed for cell in cells for fault in cell.faults
     ):
+        versions = "versions up to 2.0.0" if of_routers else "versions before 2.0.0"
         reason = (
-            "versions before 2.0.0 and the engines rounds and counts do not record it; "
+            f"{versions} and the engines rounds and counts do not record it; "
             "run the experiment again in emulation or with the engine event"
         )
     else:
@@ -63,7 +91,8 @@ def require_series(tables: Sequence[RunTables], asked: str) -> None:
             "only streams, saturated runs, runs with timed faults and saved live gossip record "
             'it; set kind = "stream", or draw the plot infection_curve to see a multicast spread'
         )
-    raise UsageError(f"{asked}: these runs have no series of the core's load, because {reason}")
+    series = "series per router" if of_routers else "series of the core's load"
+    raise UsageError(f"{asked}: these runs have no {series}, because {reason}")
 
 
 @dataclass(frozen=True)
@@ -72,7 +101,7 @@ class Series:
 
     tables: RunTables
     intervals: pd.DataFrame
-    """Their rows of `tabulate_intervals`."""
+    """The `packets` and `bytes` by `run`, `time_s` and `duration_s`."""
     rounds_s: Mapping[int, float]
     """The length of a round, by run."""
     edges_s: Floats
@@ -86,7 +115,7 @@ class Series:
     def average(self, column: str, *, per_round: bool, level: float) -> pd.DataFrame:
         """Returns the `mean` rate of a column, per round or per second, in each interval that some
         `runs` cover. `low` and `high` are the ends of its Student interval; NaN for one sample."""
-        length_s, rates = self.edges_s[1], {}
+        length_s, rates = self.edges_s[1] - self.edges_s[0], {}
         by_run = self.intervals.groupby("run")
         for run, round_s in self.rounds_s.items():
             amounts = _resample(by_run.get_group(run), column, self.edges_s)
@@ -103,17 +132,22 @@ class Series:
         return pd.DataFrame(rows, columns=["time_s", "duration_s", "runs", "mean", "low", "high"])
 
 
-def select_series(tables: RunTables, cell: int) -> Series | None:
-    """Returns the series of a cell; None if no valid run covers a whole interval."""
-    intervals = tabulate_intervals(tables)
-    intervals = intervals[(intervals["cell"] == cell) & ~intervals["voided"]]
+def select_series(tables: RunTables, cell: int, group: RouterSet | None = None) -> Series | None:
+    """Returns a cell's series of a group of routers, or by default of the core; None if no valid
+    run covers a whole interval."""
+    rows = tabulate_intervals(tables, of_routers=group is not None)
+    rows = rows[(rows["cell"] == cell) & ~rows["voided"]]
+    intervals = sum_load(rows, ["run", "time_s", "duration_s"], group)
     if intervals.empty:
         return None
     runs = tables.runs[tables.runs["run"].isin(intervals["run"])]
     round_s = runs["round_s"].max()
-    end_s = (intervals["time_s"] + intervals["duration_s"]).max()
-    length_s = round_s * load_series.count_interval_rounds(end_s / round_s)
-    edges_s = length_s * np.arange(int(end_s / length_s + _SLACK) + 1)
+    start_s = round_s * max(0, round(intervals["time_s"].min() / round_s))
+    span_s = (intervals["time_s"] + intervals["duration_s"]).max() - start_s
+    # The counters may have been read less often than planned, as in saturated runs.
+    read_rounds = round(intervals["duration_s"].median() / round_s)
+    length_s = round_s * max(load_series.count_interval_rounds(span_s / round_s), read_rounds)
+    edges_s = start_s + length_s * np.arange(int(span_s / length_s + _SLACK) + 1)
     if len(edges_s) < 2:
         return None
     return Series(tables, intervals, dict(zip(runs["run"], runs["round_s"], strict=True)), edges_s)
@@ -127,7 +161,7 @@ def _resample(intervals: pd.DataFrame, column: str, edges_s: Floats) -> Floats:
     totals = np.append(0, intervals[column].cumsum())
     if not last["duration_s"]:  # its packets belong to the round that had just begun
         times_s, totals = times_s[:-1], totals[:-1]
-    slack_s = _SLACK * edges_s[1]
+    slack_s = _SLACK * (edges_s[1] - edges_s[0])
     is_inside = (edges_s >= times_s[0] - slack_s) & (edges_s <= times_s[-1] + slack_s)
     at_edges: Floats = np.where(is_inside, np.interp(edges_s, times_s, totals), np.nan)
     return np.diff(at_edges)

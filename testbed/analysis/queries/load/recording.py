@@ -9,7 +9,9 @@ lazy import pandas as pd
 
 lazy from testbed.analysis.queries import cell_conditions
 lazy from testbed.analysis.queries.conditions import Conditions
+lazy from testbed.analysis.queries.load import over_time
 lazy from testbed.errors import UsageError
+lazy from testbed.records import load_series
 lazy from testbed.records.tables import RunTables
 
 
@@ -42,13 +44,13 @@ class RecordedGossip:
         shared = {k: v for k, v in first.items() if all(each.get(k) == v for each in others)}
         return shared | {"round_s": self.round_s}
 
-    def sum_core_load(self) -> pd.DataFrame:
-        """Returns `time_s`, `duration_s`, `core_packets` and `core_bytes` of each interval. It has
-        no rows if the network has no core."""
-        rows = self.tables.recording
-        rows = rows[(rows["gossip"] == self.number) & rows["core_packets"].notna()]
-        by_interval = rows.groupby(["time_ns", "duration_ns"], as_index=False)
-        return _convert_to_seconds(by_interval[["core_packets", "core_bytes"]].sum())
+    def sum_load(self, group: over_time.RouterSet | None) -> pd.DataFrame:
+        """Returns `time_s`, `duration_s`, `packets` and `bytes` of each interval, for a group of
+        routers or with None for the core. It has no rows if that load was not recorded."""
+        rows = self.tables.recording[self.tables.recording["gossip"] == self.number]
+        if group and not load_series.records_each_router(self.cells[0].graph):
+            rows = rows[:0]
+        return _convert_to_seconds(over_time.sum_load(rows, ["time_ns", "duration_ns"], group))
 
 
 def list_gossips(tables: RunTables) -> list[RecordedGossip]:

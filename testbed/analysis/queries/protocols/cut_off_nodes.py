@@ -85,7 +85,6 @@ def tabulate_tree_cuts(tables: RunTables) -> pd.DataFrame:
     """
     killed, until = find_first_kills(tables), find_repair_starts(tables)
     sent, pairs = streams.tabulate_multicasts(tables), streams.tabulate_first_deliveries(tables)
-    pairs = pairs.merge(sent, on=streams.NAME)
     rows = []
     for _, run in streams.select_streams(tables).iterrows():
         options = json.loads(str(run["options"]))

@@ -12,8 +12,9 @@ from testbed.reports.plots.general.cells import PlotCell, cells_of
 from testbed.reports.plots.general.layout import MAX_LINES
 from testbed.reports.plots.view import View
 from testbed.spelling import spell_option
+from topologies.graph import Graph
 
-_FOOTNOTES = {
+FOOTNOTES = {
     "router": "A router's load includes the packets within its own subnets.",
     "level": (
         "A level consists of the routers at that hop count from the core. Its load is their "
@@ -30,7 +31,7 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
     user_options = {
         name: spell_option(role, name)
         for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col))
-        if name in _FOOTNOTES and not any(name in cell.settings for cell in cells)
+        if name in FOOTNOTES and not any(name in cell.settings for cell in cells)
     }
     if not user_options:
         return cells, view, ""
@@ -76,7 +77,7 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
 
 def _explain_split(split_setting: str, tables: Sequence[RunTables]) -> str:
     """Returns the footnote that says what the load of a router or a level includes."""
-    note = _FOOTNOTES[split_setting]
+    note = FOOTNOTES[split_setting]
     if split_setting == "level" and any(map(_has_returned_packets, tables)):
         note += (
             " However, a packet that the next router returns to the core is counted there only "
@@ -109,20 +110,27 @@ def _make_router_cells(
     row. `split_settings` holds `router`, `level` or both."""
     counts = router_rows.RouterLoads(tables)
     for cell in (cell for cell in cells_of([tables]) if has_router_counts(cell.row)):
-        for group in router_rows.list_groups(cell.conditions.graph, "router" in split_settings):
-            if only_core and group.level:
-                break
-            labels = {"level": str(group.level or "0 (core)"), "router": group.name}
+        for labels, group in label_groups(cell.conditions.graph, split_settings, only_core):
             yield replace(
                 cell,
                 row=counts.summarize(cell.row, group, metric_names),
-                settings={**cell.settings, **{name: labels[name] for name in split_settings}},
+                settings={**cell.settings, **labels},
                 lower_bounds={},
                 routers=group.routers,
                 level=group.level,
                 claims={},
                 cheapest="",
             )
+
+
+def label_groups(
+    graph: Graph, split_settings: Sequence[str], only_core: bool
+) -> Iterator[tuple[dict[str, str], router_rows.RouterGroup]]:
+    """Yields each router or level, with its values of the `split_settings`."""
+    for group in router_rows.list_groups(graph, "router" in split_settings):
+        if not (only_core and group.level):
+            labels = {"level": str(group.level or "0 (core)"), "router": group.name}
+            yield {name: labels[name] for name in split_settings}, group
 
 
 def is_whole_core(cell: PlotCell) -> bool:

@@ -93,7 +93,8 @@ def _draw_panel(panel: Axes, tables: RunTables, run: pd.Series[Any]) -> None:
     at_ns, victims = cut_off_nodes.find_first_kills(tables)[run["run"]]
     sent = streams.tabulate_multicasts(tables)
     sent = sent[sent["run"] == run["run"]]
-    pairs = streams.tabulate_first_deliveries(tables).merge(sent, on=streams.NAME)
+    pairs = streams.tabulate_first_deliveries(tables)
+    pairs = pairs[pairs["run"] == run["run"]]
     origin, nodes = int(sent["origin"].iloc[0]), int(run["nodes"])
     below = cut_off_nodes.find_nodes_below_victims(nodes, int(run["k"]), origin, victims)
     others = sorted(set(range(nodes)) - below - set(victims) - {origin})
@@ -188,9 +189,7 @@ def _read_runs(tables: RunTables) -> pd.DataFrame:
 
 def _count_cut_off_survivors(tables: RunTables) -> dict[int, int]:
     """Counts, by run, the survivors that delivered none of the multicasts sent after the kill."""
-    pairs = streams.tabulate_first_deliveries(tables).merge(
-        streams.tabulate_multicasts(tables), on=streams.NAME
-    )
+    pairs = streams.tabulate_first_deliveries(tables)
     survivors = tables.runs.set_index("run")["survivors"]
     return {
         run: int(survivors[run])

@@ -102,7 +102,11 @@ class RunsByPlot(dict[str, list[RunTables]]):
         if plot == "limits":
             names = "limit_synchronous_rounds", "limit_synchronous_rounds_control"
             return [self._runs(name, "repeats=10") for name in names]
-        name = {"overview": "fan_out", "beliefs": "membership"}.get(plot, plot)
+        name = {
+            "overview": "fan_out",
+            "beliefs": "membership",
+            "load_over_time": "partition_heals",
+        }.get(plot, plot)
         if name not in SMALL:
             return SYNTHETIC.get(plot, list)()
         own = self._runs(name, *SMALL[name])
