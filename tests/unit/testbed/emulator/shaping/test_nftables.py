@@ -14,7 +14,7 @@ from testbed.emulator.shaping.nftables import (
     MODULUS,
     PLACES,
     Nftables,
-    parse_counts,
+    make_counts,
     parse_ratios,
     table_text,
     threshold,
@@ -52,13 +52,6 @@ def test_the_ratios_of_a_listing_are_read_back() -> None:
     assert parse_ratios(recorded(), PLACES[0]) == {"p0": pytest.approx(0.3, abs=2**-32), "p1": 1.0}
 
 
-def test_the_counts_of_a_listing_are_read() -> None:
-    assert parse_counts(recorded(), PLACES[0]) == {
-        "p0": ShapingCounts(16, 4, 4),
-        "p1": ShapingCounts(0, 10, 10),
-    }
-
-
 @pytest.mark.parametrize(("rule_is_deleted", "passed"), [(False, 0), (True, 3)])
 def test_packets_that_arrive_during_a_listing_have_not_crossed_a_dead_link(
     rule_is_deleted: bool, passed: int
@@ -66,10 +59,8 @@ def test_packets_that_arrive_during_a_listing_have_not_crossed_a_dead_link(
     objects = recorded()
     if rule_is_deleted:
         objects = [each for each in objects if each.get("rule", {}).get("handle") != 11]
-    (ports,) = [each["map"] for each in objects if "map" in each]
-    for key, _ in ports["elem"]:
-        key["elem"]["counter"]["packets"] += 3
-    assert parse_counts(objects, PLACES[0])["p1"] == ShapingCounts(passed, 10, 10)
+    ratio = parse_ratios(objects, PLACES[0]).get("p1")
+    assert make_counts(13, 10, 0, ratio) == ShapingCounts(passed, 10, 10)
 
 
 @pytest.mark.parametrize("number", [8, 11, 12])
