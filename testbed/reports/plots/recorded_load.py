@@ -93,7 +93,7 @@ class RecordedLoad:
     @cached_property
     def _styles(self) -> dict[tuple[str, str], dict[str, Any]]:
         styles = theme.line_styles([*dict.fromkeys(map(self._identify, self.lines))])
-        width = theme.scale_mark(1.5)
+        width = theme.scale_mark(1.1 if self.split.kind == "router" else 1.5)
         return {k: {"color": s.colour, "linestyle": s.line, "lw": width} for k, s in styles.items()}
 
     def make_figure(self, metrics: Sequence[str]) -> Figure:
@@ -140,9 +140,11 @@ class RecordedLoad:
         every = pd.concat(curves)
         ends_s = every["time_s"] + every["duration_s"]
         y_label = f"{self.split.kind} load ({LOADS[metric].unit})"
-        started = "the gossip" if gossip is None else f"gossip {self._names[gossip]}"
+        x_label = "time since the gossip started (s)"
+        if gossip is not None:
+            x_label = f"{self._names[gossip]}: {x_label}"
         self._set_axis(axes, "y", [*every["value"]], y_label, panel_size[1])
-        self._set_axis(axes, "x", [*ends_s], f"time since {started} started (s)", panel_size[0])
+        self._set_axis(axes, "x", [*ends_s], x_label, panel_size[0])
         height, omitted = live_labels.mark_changes(axes, marks, panel_size[0])
         self.axis_notes[live_labels.describe_omitted_labels(omitted)] = None
         return height
