@@ -71,6 +71,7 @@ def check_choice(screen: Screen, cells: Sequence[Cell], chosen: Sequence[str]) -
     if not screen.table or not any(run.sent for cell in cells for run in cell.runs):
         return
     named = " ".join(re.findall(r"lack the metrics? [\w, ]+|no mean of \w+", screen.text))
+    named = named.replace("added_core_packets", "core_packets_per_multicast")  # of one multicast
     left_out = [name for name in chosen if name in re.findall(r"\w+", named)]
     for name in left_out:
         require(f"no mean of {name}" in named or not is_due(name, cells), f"the runs have {name}")

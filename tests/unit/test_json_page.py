@@ -8,9 +8,10 @@ from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path
 
+import pandas as pd
 import pytest
 
-from testbed.analysis import metrics
+from testbed.analysis import metrics, omitted_delay
 from testbed.analysis.queries import program_runs
 from testbed.cli import main
 from testbed.cli.commands.list import KINDS
@@ -209,6 +210,10 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
     # Programs need hosts, so push stands in for one that is polled.
     monkeypatch.setattr(
         program_runs, "get_programs", lambda _: {"push": {"ask": "?", "ask_s": 0.5}}
+    )
+    # Only emulation in virtual time omits the delay of a rate limit.
+    monkeypatch.setattr(
+        omitted_delay, "compute_omitted_seconds", lambda at: pd.Series(0.001, at.runs["run"])
     )
     documents += [
         ("results", printed("simulate", *lossless, *chosen, *aside)),

@@ -23,13 +23,14 @@ from testbed.evaluation.rows import (
     cell_row,
     cell_summary,
     figures,
+    load_metric,
     measurement_checks,
     percentile_entries,
 )
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.figures import Figure, SummaryFigures
 from testbed.experiment.expect.bound import HOST_FRACTION_METRICS
-from testbed.experiment.expect.metric_traits import PERCENTILES
+from testbed.experiment.expect.metric_traits import CORE_TOTALS, PERCENTILES
 from testbed.records.tables import RunTables
 from testbed.spelling import join_words, spell_setting
 
@@ -201,6 +202,9 @@ def add_unit(figure: Figure) -> Figure:
 def name_required_runs(name: str, rows: Sequence[Row]) -> str:
     """Names the kind of run that a metric requires; "" if any kind will do, or if some row has runs
     of that kind."""
+    is_core_load = name.startswith("core_") or name in CORE_TOTALS.values()
+    if is_core_load and rows and all(map(load_metric.lacks_core, rows)):
+        return "networks with a core"
     needs = metrics.load(name).NEEDS if name in metrics.names() else None
     kinds = {row.get("settings", {}).get("kind") for row in rows}
     if needs is streams.has_streams and "stream" not in kinds:

@@ -81,11 +81,14 @@ def choose_loads(rows: Sequence[Row]) -> list[Load]:
     return [*filter(None, loads)]
 
 
+def lacks_core(row: Row) -> bool:
+    return "busiest_router" in row and "core_routers" not in row
+
+
 def needs_busiest_router(rows: Sequence[Row]) -> bool:
     """Returns whether the network of some row has no core, or has a router that is busier than its
     automatically chosen core, or whether the core was idle in saturated runs."""
-    has_no_core = any("busiest_router" in row and "core_routers" not in row for row in rows)
-    return has_no_core or any(map(get_busier_router, rows)) or is_core_idle(rows)
+    return any(map(lacks_core, rows)) or any(map(get_busier_router, rows)) or is_core_idle(rows)
 
 
 def is_core_idle(rows: Sequence[Row]) -> bool:

@@ -234,3 +234,10 @@ def test_a_metric_that_is_computed_on_request_is_available_wherever_it_is_named(
     assert "msgs_per_op" not in testbed.simulate("latency", **stream).summary[0]
     assert "msgs per op 4 3" in command("compare latest latest --metric msgs_per_op")
     command("plot latest --y msgs_per_op")
+
+
+def test_a_core_load_without_a_core_is_explained(command) -> None:
+    Path("table.csv").write_text(",a,b,c\na,1,9,9\nb,9,1,9\nc,9,9,1\n")
+    run = "latency --protocol push --set topology=./table.csv --set nodes=6 --repeats 2 --no-plots"
+    screen = command(f"simulate {run} --metric core_packets_per_multicast")
+    assert "(measured only in networks with a core)" in screen
