@@ -237,7 +237,7 @@ def test_a_metric_that_is_computed_on_request_is_available_wherever_it_is_named(
 
 
 def test_a_core_load_without_a_core_is_explained(command) -> None:
-    Path("table.csv").write_text(",a,b,c\na,1,9,9\nb,9,1,9\nc,9,9,1\n")
+    Path("table.csv").write_text("rtt_ms,a,b,c\na,1,9,9\nb,9,1,9\nc,9,9,1\n")
     run = "latency --protocol push --set topology=./table.csv --set nodes=6 --repeats 2 --no-plots"
     screen = command(f"simulate {run} --metric core_packets_per_multicast")
     assert "(measured only in networks with a core)" in screen
