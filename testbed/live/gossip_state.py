@@ -30,6 +30,7 @@ from testbed.live.monitor import Run
 from testbed.live.network_state import NetworkState
 from testbed.live.run_controller import RunController
 from testbed.live.saving.description import Describer
+from testbed.live.saving.measurement import RunKey
 from testbed.live.saving.measuring import Measurer
 from testbed.live.spread import Rumor, Spread, get_rumor
 from topologies.formats.wiring import abbreviate_distinct_names
@@ -93,8 +94,8 @@ class GossipState:
         self.spreads: list[Spread] = []
         self.detector_run: Run | None = None
         """The run of a failure detector before the first multicast."""
-        self.saved_labels: dict[tuple[int, int], str | float | None] = {}
-        """The label of each saved run, by the run's seed and start time."""
+        self.saved_labels: dict[RunKey, str | float | None] = {}
+        """The label of each saved run."""
         self._source_rng = Random(derive_seed(self.order.seed, "source"))
 
     def start(self) -> None:

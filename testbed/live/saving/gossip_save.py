@@ -36,8 +36,8 @@ def save_gossips(
         collected = gossip.measurer.collect_measurements(gossip.list_runs())
         recording = gossip.controller.monitor.make_recording()
         for measured in collected:
-            # A run is identified by its seed and start time, and keeps the label of its first save.
-            run_label = labels[gossip].setdefault((measured.order.seed, measured.start_ns), label)
+            # A run keeps the label of its first save.
+            run_label = labels[gossip].setdefault(measured.key, label)
             measurements.append(replace(measured, label=run_label, recording=recording))
     if not measurements:
         raise UsageError("nothing to save; multicast a rumor first")

@@ -14,6 +14,10 @@ from testbed.live.saving.recorder import Recording
 from testbed.records import collector, load_series
 from testbed.records.fidelity.expected_lateness import Window
 
+type RunKey = tuple[str, int, str, int]
+"""The gossip, the seed, the kind and the start time of a run. A multicast and the measurement of
+its load can have the same start time."""
+
 
 @dataclass(frozen=True)
 class Measurement:
@@ -73,3 +77,8 @@ class Measurement:
     """The core load over time. It is valid only if `loads` is not empty."""
     recording: Recording | None = None
     """The routers' load and the changes to the network, from `start_gossip` until the save."""
+
+    @property
+    def key(self) -> RunKey:
+        """Identifies the run across saves."""
+        return self.gossip_id, self.order.seed, self.settings.kind, self.start_ns

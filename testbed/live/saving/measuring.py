@@ -292,8 +292,7 @@ class Measurer:
         This saves later faults and failure reports without changing the rumor's own results."""
         settings = replace(self._settings, kind="stream")
         last = run.stopped or self._monitor.sample()
-        earlier = replace(run, start_ns=run.start_ns - 1)  # saved runs need distinct start times
-        return self._measure_from_start("the failure reports", earlier, last, settings)
+        return self._measure_from_start("the failure reports", run, last, settings)
 
     def _measure_from_start(
         self, title: str, run: Run, last: Sample, settings: RunSettings

@@ -1,10 +1,9 @@
 """Writes the runs of live gossip as an ordinary run directory, and merges later saves into it.
 
 The directory itself is the only state, so the saves may come from several processes. A *gossip* is
-the result of one call of `start_gossip`. A run is identified by its gossip, its seed and its start
-time. If it has continued since it was saved, its rows are replaced. In virtual time, a run with the
-seed, source and cell of another gossip's run is a duplicate (a *copy*). Rounds that both have
-measured are stored only once.
+the result of one call of `start_gossip`. If a run has continued since it was saved, its rows are
+replaced. In virtual time, a run with the seed, source and cell of another gossip's run is a
+duplicate (a *copy*). Rounds that both have measured are stored only once.
 
 A measurement's `order` is the command that started the run on the agents. A "dissemination" run is
 the spread of one rumor, and a "saturated" run measures the load while all hosts gossip. In the
@@ -46,7 +45,7 @@ from testbed.experiment.programs import catalog as programs
 from testbed.experiment.sources import Sources
 from testbed.live.saving import copies, pending_result, recording_table, saved_cells
 from testbed.live.saving.loss_periods import LossPeriod
-from testbed.live.saving.measurement import Measurement
+from testbed.live.saving.measurement import Measurement, RunKey
 from testbed.live.saving.script_id import SCRIPT_ID
 from testbed.records import (
     atomic_files,
@@ -74,9 +73,6 @@ _DERIVED_FILES = ("plots", "report.html", "verdicts.json", table_csv.FILE, run_d
 """The files of a run directory that become outdated when runs are added."""
 
 _RESERVED_NAMES = (run_directory.LATEST, "validation", "sweeps", "logs", class_source.FOLDER)
-
-type _RunKey = tuple[str, int, int]
-"""The gossip, the seed and the start time of a run."""
 
 
 def save(
@@ -201,13 +197,11 @@ class _MergedRuns:
         rows = stored.runs.to_dict("records") if stored else []
         origins = {each["run"]: each for each in self._script.get("origins", ())}
         rows = [row | origins[row["run"]] for row in rows]
-        kept = {(row["gossip"], row["seed"], row["start_ns"]): row for row in rows}
+        kept = {(row["gossip"], row["seed"], row["kind"], row["start_ns"]): row for row in rows}
         stored_cells = stored.manifest["experiment"]["cells"] if stored else ()
         labels = {cell["index"]: cell.get("label") for cell in stored_cells}
         self._new = [
-            each
-            for each in measurements
-            if not _is_stored(each, kept.get(_identify_run(each)), labels)
+            each for each in measurements if not _is_stored(each, kept.get(each.key), labels)
         ]
         self._not_checked = [
             f"{NOT_CHECKED}: lost packets of {programs.load(source).name}, because {why}"
@@ -217,7 +211,7 @@ class _MergedRuns:
             if why
         ]
         for each in self._new:
-            kept.pop(_identify_run(each), None)
+            kept.pop(each.key, None)
         self._cells: dict[str, Cell] = {}
         used = {row["cell"] for row in kept.values()}
         self._new_cell_indices = {
@@ -251,11 +245,11 @@ class _MergedRuns:
         """Warnings about the new runs that are void (invalid). `make_checkpoints` sets them."""
         self.comparison_warnings = saved_cells.describe_unequal_conditions([*self._cells.values()])
 
-    def _remove_copies(self, kept: dict[_RunKey, dict[Any, Any]]) -> int:
+    def _remove_copies(self, kept: dict[RunKey, dict[Any, Any]]) -> int:
         """Removes the rounds of new runs in virtual time that another gossip has stored, and
         returns the number of such runs. `kept` has the rows of the stored runs, with their origins.
         The runs that a new one replaces are removed from it."""
-        stored: defaultdict[tuple[int, int, int], list[_RunKey]] = defaultdict(list)
+        stored: defaultdict[tuple[int, int, int], list[RunKey]] = defaultdict(list)
         for key, row in kept.items():
             if not row["voided"]:  # otherwise a copy may take its place in the analysis
                 stored[self._new_cell_indices[row["cell"]], row["seed"], row["source"]].append(key)
@@ -272,7 +266,7 @@ class _MergedRuns:
             for part in copies.select_new_parts(each, spans.values()):
                 self._new.append(part)
                 self._cells_of_new_runs.append(cell)
-                kept.pop(_identify_run(part), None)
+                kept.pop(part.key, None)
                 if part.settings.kind != "saturated" and not part.reasons:
                     for key in spans:  # these runs are the beginning of the new one
                         del kept[key]
@@ -524,10 +518,6 @@ class _NewRuns(RunTableBuffer):
         }
         self._write_checkpoint(message_types.renumber_types(experiment, tables), self._run, ())
         return runs
-
-
-def _identify_run(measured: Measurement) -> _RunKey:
-    return measured.gossip_id, measured.order.seed, measured.start_ns
 
 
 def _is_stored(

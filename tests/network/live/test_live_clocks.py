@@ -145,6 +145,19 @@ def test_a_longer_copy_replaces_the_shorter_one(start_network, tmp_path) -> None
     assert [*(runs["stop_ns"] - runs["start_ns"])] == [10**9]
 
 
+def test_a_load_that_starts_with_its_multicast_is_a_run_of_its_own(start_network, tmp_path) -> None:
+    """A load's run starts one round before the measurement."""
+    net = start_network("two_subnets", nodes=4, clock="skip")
+    gossip = net.start_gossip("push", fan_out=3, replacement=False, seed=1)
+    gossip.multicast()
+    gossip.wait(rounds=1)
+    gossip.core_load(2)
+    for _ in range(2):
+        result = gossip.save(claims=[], results=tmp_path, plots=False)
+    runs = run_directory.load(result.run_dir).runs
+    assert [*runs["kind"]] == ["dissemination", "saturated"] and runs["start_ns"].nunique() == 1
+
+
 def test_a_multicast_ends_at_the_instant_of_its_last_arrival(start_network) -> None:
     gossip = start_network("two_subnets", nodes=8, clock="skip").start_gossip("push", seed=1)
     spread = gossip.multicast().wait()
