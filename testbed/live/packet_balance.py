@@ -106,6 +106,12 @@ class PacketBalance:
         self._began_idle = False
         self._since_ns = monitor.datagrams.since_ns
         """The result of the next check applies to the runs from this time on."""
+        if links.clock == "skip":
+            # Gossips with the same seed repeat the same losses, but the test of the loss ratio
+            # needs independent ones.
+            with suppress(TestbedError, OSError):  # the first check reports the error
+                for shaper in links.list_shapers():
+                    shaper.exclude_earlier_packets()
 
     def begin(self) -> None:
         """Starts a new accounting period, so that earlier losses and changes do not count against

@@ -62,6 +62,8 @@ class Shaper:
         self._changed: set[tuple[str, str]] = set()
         self._zero: dict[tuple[str, str], tuple[int, int]] = {}
         """By port, the counts (dropped, offered) that do not belong to its present impairment."""
+        self._excluded: dict[tuple[str, str], tuple[int, int]] = {}
+        """By port, the further counts (dropped, offered) that `by_ratio` leaves out."""
         self.resets: Counter[tuple[str, str]] = Counter()
         """By port, how often `_update` has restarted the backend's own counts."""
         self._forgiven: dict[str, int] = {}
@@ -109,6 +111,7 @@ class Shaper:
             self.resets.update(placed.keys())
         for key, shaped in self.count_ports(placed).items():
             self._zero[key] = shaped.dropped, shaped.offered - shaped._spared
+            self._excluded.pop(key, None)
 
     def count_ports(self, keys: Iterable[tuple[str, str]]) -> dict[tuple[str, str], ShapingCounts]:
         """Returns the counts of some ports. A port is left out if the backend has none for it."""
@@ -287,6 +290,10 @@ class Shaper:
             "stranded": sum(each.stranded for each in self.counted().values()),
         }
 
+    def exclude_earlier_packets(self) -> None:
+        """Makes `by_ratio` count only the packets from now on."""
+        self._excluded = self.measure_loss()
+
     def by_ratio(self, *, independent: bool = False) -> dict[float, tuple[int, int]]:
         """Returns the packets (dropped, offered) by loss ratio, over all ports with that ratio.
 
@@ -307,7 +314,8 @@ class Shaper:
             ratio = what.loss_ratio
             dropped, offered = sums.get(ratio, (0, 0))
             own_dropped, own_offered = self._subtract_zero(key, shaped)
-            sums[ratio] = (dropped + own_dropped, offered + own_offered)
+            old_dropped, old_offered = self._excluded.get(key, (0, 0))
+            sums[ratio] = (dropped + own_dropped - old_dropped, offered + own_offered - old_offered)
         return sums
 
 

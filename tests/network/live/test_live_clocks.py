@@ -15,6 +15,7 @@ from testbed.errors import Notice, UsageError
 from testbed.live.gossip import get_gossip_state
 from testbed.live.network import add_instruments
 from testbed.records import run_directory
+from testbed.records.fidelity import achieved_loss
 
 pytestmark = [
     pytest.mark.network,
@@ -156,6 +157,19 @@ def test_a_load_that_starts_with_its_multicast_is_a_run_of_its_own(start_network
         result = gossip.save(claims=[], results=tmp_path, plots=False)
     runs = run_directory.load(result.run_dir).runs
     assert [*runs["kind"]] == ["dissemination", "saturated"] and runs["start_ns"].nunique() == 1
+
+
+def test_losses_that_a_seed_repeats_are_tested_once(start_network, monkeypatch) -> None:
+    tested = []
+    monkeypatch.setattr(achieved_loss, "p_value", lambda *counts: tested.append(counts) or 1)
+    net = start_network("two_subnets", nodes=4, loss_ratio=0.3, clock="skip")
+    for loss_ratio in None, None, 0.5:
+        gossip = net.start_gossip("push", seed=1)
+        if loss_ratio:
+            net.set_loss(loss_ratio)
+        gossip.measure_spread(1)
+    first, again, changed = tested
+    assert first == again and 0 < first[0] < first[1] and 0 < changed[0] < changed[1]
 
 
 def test_a_multicast_ends_at_the_instant_of_its_last_arrival(start_network) -> None:
