@@ -81,13 +81,18 @@ _CELL = {
     "run": {"kind": TEXT, "messages": WHOLE, "interval_s": NUMBER},
     "faults": [{"kind": _FAULT, "at_s": OPTIONAL, "for_s": OPTIONAL, "profile?": _PROFILE}],
 }
-_GOSSIP = {"id": TEXT, "gossip": WHOLE, "changes": [{"time_ns": WHOLE, "text": TEXT}]}
+_GOSSIP = {
+    "cells": [WHOLE],
+    "id": TEXT,
+    "gossip": WHOLE,
+    "changes": [{"time_ns": WHOLE, "text": TEXT}],
+}
 MANIFEST = {
     "experiment": {"name": TEXT, "cells": [_CELL]},
     "metrics?": [TEXT],
     "data_types?": [WHOLE],
     "drawn_types?": TABLE,
-    "script?": {"gossips?": [_GOSSIP], "origins?": [{"run": WHOLE, "gossip": TEXT}]},
+    "script?": {"gossips?": [_GOSSIP]},
     "timelines?": [
         {
             "runs": [WHOLE],

@@ -226,6 +226,8 @@ class _MergedRuns:
         self._cells_of_new_runs = [
             self._register_cell(saved_cells.make_measured_cell(each)) for each in self._new
         ]
+        self._gossips, self.recording = recording_table.merge_recordings(stored, measurements)
+        self._assign_cells_to_gossips(kept, {each.gossip_id for each in measurements})
         self.copies = self._remove_copies(kept)
         """The number of new runs that repeat all or part of a stored run."""
         self._kept_runs = {row["run"] for row in kept.values()}
@@ -240,10 +242,25 @@ class _MergedRuns:
         self._repeats = Counter(
             [*(self._new_cell_indices[r["cell"]] for r in kept.values()), *self._cells_of_new_runs]
         )
-        self._gossips, self.recording = recording_table.merge_recordings(stored, measurements)
         self.void_warnings: list[str] = []
         """Warnings about the new runs that are void (invalid). `make_checkpoints` sets them."""
         self.comparison_warnings = saved_cells.describe_unequal_conditions([*self._cells.values()])
+
+    def _assign_cells_to_gossips(
+        self, kept: Mapping[RunKey, Mapping[Any, Any]], saved_ids: set[str]
+    ) -> None:
+        """Notes the cells of each gossip's runs, including its copies, because they describe its
+        recording. `saved_ids` are the gossips of this save."""
+        for entry in self._gossips:
+            if entry["id"] in saved_ids:
+                stored = {row["cell"] for row in kept.values() if row["gossip"] == entry["id"]}
+            else:
+                stored = self._new_cell_indices.keys() & entry["cells"]
+            cells = {self._new_cell_indices[index] for index in stored}
+            for each, cell in zip(self._new, self._cells_of_new_runs, strict=True):
+                if each.gossip_id == entry["id"]:
+                    cells.add(cell)
+            entry["cells"] = sorted(cells)
 
     def _remove_copies(self, kept: dict[RunKey, dict[Any, Any]]) -> int:
         """Removes the rounds of new runs in virtual time that another gossip has stored, and
@@ -262,7 +279,11 @@ class _MergedRuns:
                     if key in kept and key[0] != each.gossip_id:
                         spans[key] = kept[key]["span_ns"]
             since_ns, until_ns = each.span_ns
-            count += any(start < until_ns and since_ns < end for start, end in spans.values())
+            for start_ns, end_ns in spans.values():
+                # On links without delay, a multicast may take no time.
+                if start_ns == since_ns or (start_ns < until_ns and since_ns < end_ns):
+                    count += 1
+                    break
             for part in copies.select_new_parts(each, spans.values()):
                 self._new.append(part)
                 self._cells_of_new_runs.append(cell)

@@ -172,6 +172,15 @@ def test_losses_that_a_seed_repeats_are_tested_once(start_network, monkeypatch) 
     assert first == again and 0 < first[0] < first[1] and 0 < changed[0] < changed[1]
 
 
+def test_the_copy_of_an_instant_multicast_is_reported(start_network, tmp_path) -> None:
+    net = start_network("two_subnets", nodes=4, clock="skip")
+    with pytest.warns(Notice, match="count only once"):
+        for _ in range(2):
+            gossip = net.start_gossip("tree", seed=1)
+            assert gossip.multicast().wait().seconds == 0
+            gossip.save(claims=[], results=tmp_path, plots=False)
+
+
 def test_a_multicast_ends_at_the_instant_of_its_last_arrival(start_network) -> None:
     gossip = start_network("two_subnets", nodes=8, clock="skip").start_gossip("push", seed=1)
     spread = gossip.multicast().wait()

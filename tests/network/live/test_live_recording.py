@@ -105,6 +105,20 @@ def test_later_saves_extend_the_recording(start_network, tmp_path: Path) -> None
     assert len(axes.lines) == 1
 
 
+def test_a_gossip_whose_runs_are_copies_keeps_its_recording(start_network, tmp_path: Path) -> None:
+    net = start_network("hierarchy", branches="2x2", hosts=4, clock="skip")
+    for level in 1, 2:
+        gossip = net.start_gossip("push", seed=1)
+        gossip.multicast().wait()
+        net.set_loss(1, level=level)
+        gossip.wait(rounds=2)
+        result = gossip.save(claims=[], results=tmp_path, plots=False)
+        net.set_loss(0, level=level)
+    assert len(result.tables.runs) == 1
+    changes = result.recording.groupby("gossip")["changes"].max()
+    assert [*changes] == ["loss 100% on level 1", "loss 100% on level 2"]
+
+
 def test_repeated_runs_keep_their_panel(start_network, tmp_path: Path) -> None:
     gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("push", round_s=0.1)
     gossip.measure_load(rounds=6, repeats=2)

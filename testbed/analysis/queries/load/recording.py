@@ -54,13 +54,11 @@ class RecordedGossip:
 
 
 def list_gossips(tables: RunTables) -> list[RecordedGossip]:
-    """Returns the gossips that have runs in these tables. Experiments and the results of 2.0.0 have
-    none."""
+    """Returns the gossips that have cells in these tables. Experiments and the results of 2.0.0
+    have none."""
     script, gossips = tables.manifest.get("script", {}), []
-    owners = {origin["run"]: origin["gossip"] for origin in script.get("origins", ())}
-    gossip_ids = tables.runs["run"].map(owners)
     for entry in script.get("gossips", ()):
-        runs = tables.runs[gossip_ids == entry["id"]]
+        runs = tables.runs[tables.runs["cell"].isin(entry["cells"])]
         if len(runs):
             conditions = cell_conditions.read_conditions(tables)
             cells = [conditions[cell] for cell in runs["cell"].unique()]
