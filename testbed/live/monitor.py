@@ -419,7 +419,7 @@ class Monitor:
             kills = [each for each in self.changes if each.kind == "kill"]
             events: list[DetectorReport | Change] = [*run.detector_reports, *kills]
             pending = deque(sorted(events, key=attrgetter("time_ns")))
-            times_ns = [each.time_ns for each in run.samples]
+            times_ns = range(run.start_ns, run.samples[-1].time_ns + 1, self._round_ns)
         pairs: set[tuple[int, int]] = set()
         for since_ns, until_ns in itertools.pairwise(times_ns):
             while pending and pending[0].time_ns <= until_ns:

@@ -14,6 +14,7 @@ from testbed.emulator.lab import attach
 from testbed.errors import Notice, UsageError
 from testbed.live.gossip import get_gossip_state
 from testbed.live.network import add_instruments
+from testbed.live.spread_series import list_series
 from testbed.records import run_directory
 from testbed.records.fidelity import achieved_loss
 
@@ -205,6 +206,21 @@ def test_a_late_kill_ends_a_multicast_at_its_last_arrival(start_network, monkeyp
     monkeypatch.setattr("testbed.live.monitor.RECENT_SAMPLES", 10)
     packets_after_discarding, kept_samples = measure()
     assert packets_after_discarding == packets and kept_samples < 25 < samples
+
+
+def test_old_failure_reports_keep_their_round(start_network, monkeypatch) -> None:
+    def list_convictions():
+        (series,) = list_series(get_gossip_state(gossip))
+        return series.convictions[:21]
+
+    monkeypatch.setattr("testbed.live.samples.RECENT_SAMPLES", 20)
+    monkeypatch.setattr("testbed.records.load_series.MAX_INTERVALS", 2)
+    gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("swim", seed=1)
+    gossip.kill("h4")
+    gossip.wait(rounds=20)
+    recent = list_convictions()
+    gossip.wait(rounds=20)
+    assert list_convictions() == recent and recent[-1] == (20, 3)
 
 
 def test_other_traffic_meets_random_loss(start_network) -> None:
