@@ -80,6 +80,13 @@ def test_a_change_restores_rules_that_the_user_has_deleted() -> None:
         assert not reaches(net, "h1", "h3", 0.1) and reaches(net, "h1", "h4", 20)
 
 
+def test_counts_of_deleted_loss_rules_are_an_error() -> None:
+    with testbed.Network("two_subnets", nodes=4, loss_ratio=0.5, clock="skip") as net:
+        net["r2"].cmd("nft flush ruleset")
+        with pytest.raises(testbed.TestbedError, match="the loss rules have disappeared"):
+            net.link_losses()
+
+
 def test_a_backend_with_only_the_required_methods_can_change_links() -> None:
     inner = Nftables()
     members = {name: staticmethod(getattr(inner, name)) for name in Backend.__abstractmethods__}
