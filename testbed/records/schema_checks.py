@@ -82,9 +82,9 @@ _CELL = {
     "faults": [{"kind": _FAULT, "at_s": OPTIONAL, "for_s": OPTIONAL, "profile?": _PROFILE}],
 }
 _GOSSIP = {
-    "cells": [WHOLE],
     "id": TEXT,
     "gossip": WHOLE,
+    "cell_indices": [WHOLE],
     "changes": [{"time_ns": WHOLE, "text": TEXT}],
 }
 MANIFEST = {

@@ -255,12 +255,12 @@ class _MergedRuns:
             if entry["id"] in saved_ids:
                 stored = {row["cell"] for row in kept.values() if row["gossip"] == entry["id"]}
             else:
-                stored = self._new_cell_indices.keys() & entry["cells"]
+                stored = self._new_cell_indices.keys() & entry["cell_indices"]
             cells = {self._new_cell_indices[index] for index in stored}
             for each, cell in zip(self._new, self._cells_of_new_runs, strict=True):
                 if each.gossip_id == entry["id"]:
                     cells.add(cell)
-            entry["cells"] = sorted(cells)
+            entry["cell_indices"] = sorted(cells)
 
     def _remove_copies(self, kept: dict[RunKey, dict[Any, Any]]) -> int:
         """Removes the rounds of new runs in virtual time that another gossip has stored, and

@@ -58,7 +58,7 @@ def list_gossips(tables: RunTables) -> list[RecordedGossip]:
     have none."""
     script, gossips = tables.manifest.get("script", {}), []
     for entry in script.get("gossips", ()):
-        runs = tables.runs[tables.runs["cell"].isin(entry["cells"])]
+        runs = tables.runs[tables.runs["cell"].isin(entry["cell_indices"])]
         if len(runs):
             conditions = cell_conditions.read_conditions(tables)
             cells = [conditions[cell] for cell in runs["cell"].unique()]
