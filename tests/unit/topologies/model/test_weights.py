@@ -6,7 +6,7 @@ import testbed
 from testbed.analysis.queries.cell_conditions import read_conditions
 from testbed.verdicts.predicted_load import predicted_load
 from topologies import catalog
-from topologies.graph import GraphError, Router, topology
+from topologies.graph import Edge, GraphError, Mesh, Router, Site, topology
 
 
 def count_hosts(graph):
@@ -44,6 +44,15 @@ def test_hosts_are_divided_in_proportion(name, hosts, weights, sizes):
 def test_impossible_weights_are_rejected(name, given, error):
     with pytest.raises(GraphError, match=error):
         catalog.build(name, **given)
+
+
+def test_a_site_without_hosts_is_no_subnet():
+    @topology
+    def build():
+        sites = [Site("a", hosts=4), Site("b", hosts=0), Site("c", hosts=4)]
+        return Mesh([*map(Router, "abc")], [Edge("a", "b"), Edge("b", "c")], sites)
+
+    assert count_hosts(build(weights="c=3")) == [2, 6]
 
 
 def test_a_cell_without_weights_does_not_store_them():
