@@ -15,12 +15,14 @@ it is None in real time.
 import math
 import time
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
 from itertools import pairwise, starmap
 
 import numpy as np
 
+from testbed.emulator.counters.by_run import RouterReading
 from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell
 from testbed.experiment.plan.replicates import Replicate
@@ -39,7 +41,7 @@ of their packets in the wrong round."""
 
 _PAUSE_FACTOR = 9
 """In real time, a reading is followed by a pause that is this many times as long. So many counters
-are read less often than once per round, and does not make the agents late."""
+are read less often than once per round, and do not make the agents late."""
 
 _Loads = tuple[int, dict[int, load_series.Reading]]
 """The time of a reading on the agents' clock, and the load by key in `Snapshot.counts`."""
@@ -49,10 +51,23 @@ _Loads = tuple[int, dict[int, load_series.Reading]]
 class Snapshot:
     """The counters of some routers at one time."""
 
-    times_ns: dict[str, int] = field(default_factory=dict)
+    times_ns: dict[str, int]
     """When each router was read, on the agents' clock."""
-    counts: dict[int, list[Count]] = field(default_factory=dict)
-    """The counter values of all routers that were read, by run number."""
+    readings: Sequence[RouterReading] = ()
+    """The counters of the agents' runs; empty for an external program."""
+    program_counts: Sequence[Count] = ()
+
+    @cached_property
+    def counts(self) -> dict[int, list[Count]]:
+        """The counter values of all routers that were read, by run number. Converting the readings
+        takes longer than reading, so it is done on demand."""
+        if not self.readings:
+            return {_ANY_RUN: [*self.program_counts]}
+        by_run: dict[int, list[Count]] = {}
+        for reading in self.readings:
+            for run, counts in reading.counts.items():
+                by_run.setdefault(run, []).extend(counts)
+        return by_run
 
     @property
     def time_ns(self) -> int:
@@ -71,11 +86,10 @@ class LoadMeter:
         """When `read_if_due` will next read the routers, on the agents' clock."""
         self._series_run: Replicate | None = None
         """The run in whose rounds the routers are read; None if no time series is recorded."""
-        self._pending: deque[Callable[[], Snapshot]] = deque()
-        """The readings during the current runs. They are converted only afterwards, because that
-        takes longer than reading."""
+        self._pending: deque[Snapshot] = deque()
+        """The readings during the current runs, which are summed only afterwards."""
         self._series: list[_Loads] = []
-        """The converted readings."""
+        """The sums of these readings, which need much less memory than their counts."""
         self._reading_cpu_ns = 0
         """The CPU time that the last of these readings took."""
 
@@ -100,7 +114,8 @@ class LoadMeter:
         if now_ns < self.due_ns or fault_in_s * 1e9 < self._reading_cpu_ns:
             return
         began_ns = time.thread_time_ns()
-        self._pending.append(self._read_raw(load_series.records_each_router(self._session.graph)))
+        all_routers = load_series.records_each_router(self._session.graph)
+        self._pending.append(self.read(all_routers=all_routers))
         if not self._session.virtual_time_fleet:
             self._reading_cpu_ns = time.thread_time_ns() - began_ns
         self._schedule_reading(now_ns + (1 + _PAUSE_FACTOR) * self._reading_cpu_ns)
@@ -120,7 +135,7 @@ class LoadMeter:
         if self._series_run is None:
             return
         while self._pending:
-            snapshot = self._pending.popleft()()
+            snapshot = self._pending.popleft()
             by_key = {key: self._sum_load(0, snapshot, key, run.cell) for key in snapshot.counts}
             self._series.append((snapshot.time_ns, by_key))
         first_ns, last_ns = before.time_ns - run.start_ns, after.time_ns - run.start_ns
@@ -140,12 +155,8 @@ class LoadMeter:
     def read(self, *, all_routers: bool = True) -> Snapshot:
         """Reads the packet counters of all routers, or without `all_routers` only the counters
         needed for the core's load. If there is no core, the root router is read instead."""
-        return self._read_raw(all_routers)()
-
-    def _read_raw(self, all_routers: bool) -> Callable[[], Snapshot]:
-        """Reads like `read`, and returns a function that converts the readings. Call it once."""
-        session, graph, snapshot = self._session, self._session.graph, Snapshot()
-        readings = []
+        session, graph = self._session, self._session.graph
+        times_ns, readings, program_counts = {}, [], []
         # Detour routers are outside the core, but send some packets back into it. Their counters
         # are needed to count such packets only once.
         routers = sorted(graph.cores or [graph.core.name]) + sorted(graph.detour_routers)
@@ -154,19 +165,12 @@ class LoadMeter:
         for router in dict.fromkeys(routers):
             if session.run_counters is None:
                 time_ns = time.monotonic_ns()
-                snapshot.counts.setdefault(_ANY_RUN, []).extend(session.counters.read(router))
+                program_counts.extend(session.counters.read(router))
             else:
                 readings.append(session.run_counters.take_reading(router))
                 time_ns = readings[-1].time_ns
-            snapshot.times_ns[router] = session.now_ns() if session.virtual_time_fleet else time_ns
-
-        def convert() -> Snapshot:
-            for reading in readings:
-                for run, counts in reading.counts.items():
-                    snapshot.counts.setdefault(run, []).extend(counts)
-            return snapshot
-
-        return convert
+            times_ns[router] = session.now_ns() if session.virtual_time_fleet else time_ns
+        return Snapshot(times_ns, readings, program_counts)
 
     def read_at(self, time_ns: int) -> Snapshot:
         """Waits until a monotonic time, and reads all routers."""
