@@ -36,7 +36,8 @@ def summarize_by_time(
     """Returns a percentile (`mean`, `low`, `high`) of the multicasts that the `runs` of one cell
     sent in the `duration_s` from each `time_s`, and the `missed_ratio` of their deliveries.
     `latencies` are the cell's rows of `tabulate_latencies`, and `interval_s` is the time between a
-    source's multicasts. A percentile that depends on missing deliveries is infinite."""
+    source's multicasts. If a percentile depends on deliveries that a run did not wait for, it
+    is NaN, and `at_least` has its lower bound."""
     # A percentile without a name needs as many runs as the next more extreme one with a name.
     extreme = max(fraction, 1 - fraction)
     needed = [each.min_runs for each in PERCENTILES.values() if each.fraction >= extreme]
@@ -44,15 +45,17 @@ def summarize_by_time(
     slots, rows = np.rint(latencies["sent_s"] / (interval_s or math.inf)), []
     for _, own in latencies.groupby(slots // load_series.count_interval_rounds(slots.max())):
         (entry,) = _summarize_latencies(tables, own, [percentile], level)
-        is_unknown = entry["mean"] is None or entry.get("is_lower_bound")
+        value = math.inf if entry["mean"] is None else entry["mean"]
+        is_lower_bound = entry.get("is_lower_bound")
         rows.append(
             {
                 "time_s": own["sent_s"].min(),
                 "duration_s": np.ptp(own["sent_s"]),
                 "runs": entry["n"],
-                "mean": math.inf if is_unknown else entry["mean"],
+                "mean": math.nan if is_lower_bound else value,
                 "low": entry["low"],
                 "high": entry["high"],
+                "at_least": value if is_lower_bound else math.nan,
                 "missed_ratio": np.isinf(own["seconds"]).mean(),
             }
         )

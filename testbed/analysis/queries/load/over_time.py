@@ -32,10 +32,13 @@ class RouterSet(NamedTuple):
 
 def sum_load(rows: pd.DataFrame, keys: Sequence[str], group: RouterSet | None) -> pd.DataFrame:
     """Returns the `packets` and `bytes` of a group of routers, or with None of the core, for each
-    combination of the columns `keys`. A load that was not recorded has no rows."""
+    combination of the columns `keys`. It has no rows unless all these routers were recorded."""
     prefix = "core_"
     if group:
-        rows, prefix = rows[rows["router"].isin(group.routers)], "level_" if group.is_level else ""
+        prefix = "level_" if group.is_level else ""
+        rows = rows[rows["router"].isin(group.routers)]
+        if rows["router"].nunique() < len(group.routers):
+            rows = rows[:0]
     amounts = rows[[*keys]].assign(packets=rows[f"{prefix}packets"], bytes=rows[f"{prefix}bytes"])
     return amounts.dropna().groupby([*keys], as_index=False).sum()
 

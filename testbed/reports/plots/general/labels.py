@@ -19,6 +19,7 @@ from testbed.evaluation.rows import (
     row_settings,
     run_kinds,
 )
+from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.experiment.settings import Grid, RunSettings
 from testbed.reports.plots.general.cells import (
     REPETITION,
@@ -357,9 +358,11 @@ def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
             count_range = dict.fromkeys(
                 figures.format_number(end, 3) for end in (min(host_counts), max(host_counts))
             )
-            missed_remark = (
-                "" if figures.has_detection_only(rows) else ", which do not count as missed"
-            )
+            # A percentile includes the hosts that are cut off only for a while.
+            may_count = state == "cut_off" and not PERCENTILES.keys().isdisjoint(layout.y)
+            missed_remark = ", which do not count as missed"
+            if may_count or figures.has_detection_only(rows):
+                missed_remark = ""
             footnote += f" Hosts {word} at the end{missed_remark}: {' to '.join(count_range)}."
     shown_settings += tuple(captions.find_fixed_settings(conditions))
     if "faults" in shown_settings and all(each.is_live for each in conditions):  # it has all fields

@@ -243,7 +243,8 @@ class TimePlot(drawing.Plot):
                     line.tables, line.latencies, cell.conditions.run.interval_s, fraction, level
                 )
             else:
-                curve = latest[cell].assign(mean=latest[cell][_MISSED], low=np.nan, high=np.nan)
+                curve = latest[cell].assign(mean=latest[cell][_MISSED])
+                curve[["low", "high", "at_least"]] = np.nan
             curves[name, cell] = curve
         return curves
 
@@ -271,12 +272,13 @@ class TimePlot(drawing.Plot):
             x_scale = x_scale.as_log([*self._convert_time(curves[TIME] + curves["duration_s"] / 2)])
         label = "time of sending" if LOADS.keys().isdisjoint(self.layout.y) else "time"
         self._set_axis(axes, "x", x_scale, label, "rounds" if self.round_s else "s", panel_size)
+        needs_bars = _has_unequal_faults(panel.cells)
         for place, cell in enumerate(panel.cells):
             curve = self.curves[panel.metric, cell]
             self._draw_curve(axes, cell, curve, place, len(panel.cells))
             if parse_percentile(panel.metric):
                 self._mark_misses(axes, cell, curve, place)
-            self._shade_faults(axes, cell, place if _has_unequal_faults(panel.cells) else None)
+            self._shade_faults(axes, cell, place if needs_bars else None)
         self._set_panel_title(axes, panel, panel_size)
 
     def _set_up_y_axis(self, axes: Axes, name: str, panel_size: Sequence[float]) -> None:
@@ -326,15 +328,15 @@ class TimePlot(drawing.Plot):
         axes.plot(times, shown, **style, label=name)
 
     def _mark_misses(self, axes: Axes, cell: PlotCell, curve: pd.DataFrame, place: int) -> None:
-        """Marks the infinite values of a percentile at the top of the panel. Without a panel for
-        the missed deliveries, it also marks the other times at which some were missed."""
+        """Marks the infinite and unknown values of a percentile at the top of the panel. Without a
+        panel for the missed deliveries, it also marks the other times at which some were missed."""
         times = self._convert_time(curve[TIME] + curve["duration_s"] / 2)
-        is_infinite, colour = np.isinf(curve["mean"]), self.styles[cell]["color"]
-        if is_infinite.any():
-            heights = np.full(is_infinite.sum(), marks.INFINITY_POSITION - 0.04 * (place % 5))
+        has_no_value, colour = ~np.isfinite(curve["mean"]), self.styles[cell]["color"]
+        if has_no_value.any():
+            heights = np.full(has_no_value.sum(), marks.INFINITY_POSITION - 0.04 * (place % 5))
             top = {"transform": axes.get_xaxis_transform(), "gid": "never"}
-            axes.plot(times[is_infinite], heights, **_make_miss_style("^", colour), **top)
-        if _MISSED not in self.layout.y and (missed := (curve[_MISSED] > 0) & ~is_infinite).any():
+            axes.plot(times[has_no_value], heights, **_make_miss_style("^", colour), **top)
+        if _MISSED not in self.layout.y and (missed := (curve[_MISSED] > 0) & ~has_no_value).any():
             style = _make_miss_style("x", colour)
             axes.plot(times[missed], curve["mean"][missed], **style, gid="missed")
 
@@ -356,8 +358,10 @@ class TimePlot(drawing.Plot):
     def _make_legend(self) -> text_fitting.Entries:
         entries = [*super()._make_legend()]
         entries += [(Patch(color=colour), kind) for kind, colour in self.shades.items()]
-        if any(np.isinf(curve["mean"]).any() for curve in self.curves.values()):
-            entries.append((Line2D([], [], **_make_miss_style("^", INK)), "infinite"))
+        values = pd.concat(self.curves.values())["mean"]
+        if not np.isfinite(values).all():
+            text = "not reached before the end" if values.hasnans else "infinite"
+            entries.append((Line2D([], [], **_make_miss_style("^", INK)), text))
         if _MISSED not in self.layout.y and any(map(_has_missed, self.by_cell.values())):
             entries.append((Line2D([], [], **_make_miss_style("x", INK)), "some hosts missed"))
         return entries
@@ -372,7 +376,9 @@ class TimePlot(drawing.Plot):
         return pd.concat(frames, ignore_index=True)
 
     def _make_footnote(self, note: str) -> str:
-        conditions = labels.describe_conditions(self.cells, replace(self.layout, y=()))
+        # The conditions depend on registered metrics, so p50 stands for any percentile.
+        metrics = ("p50",) if any(map(parse_percentile, self.layout.y)) else ()
+        conditions = labels.describe_conditions(self.cells, replace(self.layout, y=metrics))
         sentences = [*self._explain_curves(), self.split.note, *self.axis_notes, note, conditions]
         return " ".join(filter(None, sentences))
 

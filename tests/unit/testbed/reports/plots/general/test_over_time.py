@@ -6,8 +6,10 @@ import numpy as np
 import pytest
 import scipy
 from matplotlib.figure import Figure
+from matplotlib.text import Text
 
 import testbed
+from testbed.analysis.queries.load import over_time
 from testbed.errors import UsageError
 from testbed.reports.plots import plotted_values
 from testbed.reports.plots.standard import load_over_time
@@ -74,6 +76,24 @@ def test_a_percentile_is_that_of_the_multicasts_sent_at_a_time(outage) -> None:
     (never,) = (line for line in latency.lines if line.get_gid() == "never")
     assert [*never.get_xdata()] == [at for at in expected if expected[at] == np.inf] != []
     assert "missed" in missed.get_ylabel()
+
+
+def test_a_percentile_that_a_run_did_not_wait_for_is_not_called_infinite(tmp_path) -> None:
+    faults = OUTAGE.replace("for_s = 1", "for_s = 4")
+    figure = simulate(tmp_path, f"{STREAM}\nduration_s = 2.6", faults).plot(x="time", y="p90")
+    table = plotted_values.read_table(figure).round({"time_s": 6}).set_index(["metric", "time_s"])
+    assert np.isnan(table.loc["p90", 2.0]["mean"])
+    assert 0.6 <= table.loc["p90", 2.0]["at_least"] < 0.8  # the run ends within a round
+    texts = " ".join(" ".join(text.get_text().split()) for text in figure.findobj(Text))
+    assert "not reached before the end" in texts and "infinite" not in texts
+    # The hosts behind the failed link are among the missed deliveries.
+    assert "Hosts cut off at the end: 4" in texts
+
+
+def test_a_level_has_no_series_if_one_of_its_routers_has_none(outage) -> None:
+    rows = outage.tables.router_timeline.query("router != 'r2'")
+    level = over_time.RouterSet(frozenset(["r1", "r2"]), is_level=True)
+    assert over_time.sum_load(rows, ["time_ns"], level).empty
 
 
 def test_misses_are_marked_if_there_is_no_room_for_their_panel(outage) -> None:
