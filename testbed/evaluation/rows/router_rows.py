@@ -1,6 +1,7 @@
 """Summarizes a cell's load at each router, or at each level, for tables and plots.
 
-A level consists of the routers at one distance from the core, in hops. Its load is their sum.
+A level consists of the routers at one distance from the core, in hops. Its load is their sum,
+without the packets that they forward to each other.
 """
 
 import re
@@ -9,10 +10,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+import numpy as np
+
 from testbed.analysis.queries.load import independent_runs, loads, router_groups
 from testbed.errors import UsageError
 from testbed.evaluation.rows import cell_row, cell_summary, figures, intervals
 from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.cell_summary import CONFIDENCE_LEVEL
 from testbed.records.tables import RunTables
 from topologies.graph import Graph
 from topologies.model.link_levels import group_routers_by_level
@@ -37,8 +41,8 @@ class RouterGroup:
     routers: frozenset[str]
     has_hosts: bool
     is_whole_core: bool
-    """Whether its load is the core load. A single router of the core counts more than that if it
-    has hosts, or if packets can return to it."""
+    """Whether it is the whole core, and counts a packet that returns to the core only once. In a
+    network that is not a tree, a single router counts every pass."""
 
 
 def list_groups(graph: Graph, per_router: bool) -> Iterator[RouterGroup]:
@@ -46,20 +50,18 @@ def list_groups(graph: Graph, per_router: bool) -> Iterator[RouterGroup]:
     titles = Counter(router.title for router in graph.routers)
     for hops, level in enumerate(group_routers_by_level(graph) or [frozenset(graph.numbers)]):
         suffix = " (core)" if level == graph.cores else ""
+        number = hops if graph.cores else None
         members = {str(hops): level}
         if per_router:
-            members = {
-                router.title if titles[router.title] == 1 else router.name: frozenset([router.name])
-                for router in map(graph.router, level)
-            }
+            members = {}
+            for router in map(graph.router, level):
+                name = router.title if titles[router.title] == 1 else router.name
+                members[name] = frozenset([router.name])
         for name in sorted(members, key=_split_numbers):
             routers = members[name]
             has_hosts = any(map(graph.subnets_of, routers))
-            is_core = routers == graph.cores
-            if per_router and (has_hosts or not graph.follows_tree):
-                is_core = False
-            number = hops if graph.cores else None
-            yield RouterGroup(name + suffix, number, routers, has_hosts, is_core)
+            is_whole_core = routers == graph.cores and (not per_router or graph.follows_tree)
+            yield RouterGroup(name + suffix, number, routers, has_hosts, is_whole_core)
 
 
 def _split_numbers(name: str) -> tuple[list[str | int], str]:
@@ -104,16 +106,23 @@ class RouterLoads:
         )
         self._returns = router_groups.count_returns_by_cell(tables)
 
-    def summarize(self, row: Row, group: RouterGroup, metrics: Sequence[str]) -> Row:
-        """Returns a copy of a cell's row, in which these `metrics` cover only `group`."""
-        own: dict[str, Any] = dict(row)
-        cell = row["cell"]
+    def summarize(
+        self, row: Row, groups: Sequence[RouterGroup], metrics: Sequence[str]
+    ) -> list[Row]:
+        """Returns a copy of a cell's row for each group, in which these `metrics` cover only that
+        group. They are missing if the group has a router without a counter."""
+        copies: list[dict[str, Any]] = [dict(row) for _ in groups]
+        cell, members = row["cell"], [group.routers for group in groups]
         routers, links = self._routers[cell], self._links.get(cell)
-        for metric in (name for name in metrics if name in row):
-            values = router_groups.measure_group_load(metric, group.routers, routers, links)
-            if group.is_whole_core and cell in self._returns:
-                values -= router_groups.MEASURES[metric](self._returns[cell]).sum(axis=1)
-            values = independent_runs.make_samples(self._tables, routers.batches, values)
-            own[metric] = own[metric] | cell_summary.summarize_values(values)
-            own[metric] = intervals.fit_interval(metric, own, values, cell_summary.CONFIDENCE_LEVEL)
-        return cell_row.merge(own)
+        for metric in (name for name in dict.fromkeys(metrics) if name in row):
+            by_group = router_groups.measure_group_loads(metric, members, routers, links)
+            for own, group, values in zip(copies, groups, by_group, strict=True):
+                if group.is_whole_core and cell in self._returns:
+                    values -= router_groups.MEASURES[metric](self._returns[cell]).sum(axis=1)
+                if np.isnan(values).all():
+                    del own[metric]
+                    continue
+                samples = independent_runs.make_samples(self._tables, routers.batches, values)
+                own[metric] = own[metric] | cell_summary.summarize_values(samples)
+                own[metric] = intervals.fit_interval(metric, own, samples, CONFIDENCE_LEVEL)
+        return [*map(cell_row.merge, copies)]

@@ -56,12 +56,17 @@ class LoadTable:
     @property
     def title(self) -> str:
         place = "at each router" if self.by == "router" else "summed over each level's routers"
-        return ", ".join([*self.stored.origin.values(), f"{self.unit.capitalize()} {place}"])
+        origin = ", ".join(self.stored.origin.values())
+        return f"{self.unit.capitalize()} {place}" + (f" ({origin})" if origin else "")
+
+    @property
+    def metric(self) -> str:
+        return _METRICS[self.unit][0]
 
     def make_figure(self, cell: TableCell) -> Figure:
         factor = 1 / cell.row["round_s"] if self.unit.endswith("per second") else 1
         head = "mean" if self.by == "router" else "sum"
-        return Figure(_METRICS[self.unit][0], head, factor=factor)
+        return Figure(self.metric, head, factor=factor)
 
 
 def load(
@@ -112,12 +117,12 @@ def _make_tables(stored: StoredRows, by: str, units: Sequence[str]) -> Iterator[
 def _split_row(
     counts: router_rows.RouterLoads, row: Row, groups: Sequence[RouterGroup], unit: str
 ) -> list[Row]:
-    """Returns a row for each group. The core gets the figure of the main table, which has its own
-    counter, and for a program also includes the error of the idle rate."""
+    """Returns a row for each group. A core without hosts gets the figure of the main table,
+    which has its own counter, and for a program also includes the error of the idle rate."""
     metric, *core_metrics = _METRICS[unit]
-    rows = [counts.summarize(row, group, [metric]) for group in groups]
+    rows = counts.summarize(row, groups, [metric])
     core_metric = next((name for name in core_metrics if name in row), None)
-    if core_metric and groups[0].is_whole_core:
+    if core_metric and groups[0].is_whole_core and not groups[0].has_hosts:
         entry: dict[str, Any] = dict(cell_row.get_entry(row, core_metric))
         if unit.endswith("per second"):
             for key in filter(entry.get, ("mean", "low", "high", "student_half_width")):
@@ -167,7 +172,7 @@ def _select_busiest(table: LoadTable) -> list[int]:
         return [*places]
 
     def sum_loads(at: int) -> float:
-        entries = (cell_row.get_entry(r[at], _METRICS[table.unit][0]) for r in table.rows.values())
+        entries = (cell_row.get_entry(rows[at], table.metric) for rows in table.rows.values())
         return sum(entry.get("mean") or 0 for entry in entries)
 
     shown = []
@@ -180,18 +185,19 @@ def _list_notes(table: LoadTable, columns: Sequence[Column]) -> Iterator[str]:
     cells = [*table.rows]
     rows = [cell.row for cell in cells]
     has_intervals = any(entry.has_interval for column in columns for entry in column.entries)
-    yield sample_line.describe_sample(table.grid, cells) + ", with 95% CIs" * has_intervals
-    if legend := text_tables.explain_columns(
-        [text_tables.make_metric_column(table.make_figure(cells[0]), rows)]
-    ):
+    sample = sample_line.describe_sample(table.grid, cells, [table.metric])
+    yield f"{sample}, with 95% CIs" if has_intervals else sample
+    if legend := _explain_load(table, cells):
         yield legend
-    if not all(any(column.cells) for column in columns):
-        yield f"an empty column has no load in {table.unit}"
+    if not all(all(column.cells) for column in columns):
+        yield f"an empty entry means that the {table.unit} were not counted"
+    if table.by == "level":
+        yield "a packet counts each time it leaves a level"
     if any(group.has_hosts for group in table.groups if group.level == 0):
-        core = "the core load of the main table does not"
-        if table.by == "level" and all(row.keys() & {*_METRICS[table.unit][1:]} for row in rows):
-            core = "level 0 does not, because it is the core load"
-        yield f"a router also counts the packets within its own subnets, but {core}"
+        yield (
+            "a router also counts the packets within its own subnets, but the core load of the "
+            "main table does not"
+        )
     if any(load.metric == INTER_SUBNET_SEND_RATE for load in choose_loads(rows)):
         yield "the core load of the main table ends at the last delivery instead"
     if void_runs := sum(row["voided"] for row in rows):
@@ -199,6 +205,12 @@ def _list_notes(table: LoadTable, columns: Sequence[Column]) -> Iterator[str]:
     yield from metric_lines.explain_unmeasurable_loads(rows)
     yield from remark_lines.describe_interval_omissions(rows)
     yield from table.omissions
+
+
+def _explain_load(table: LoadTable, cells: Sequence[TableCell]) -> str:
+    """Says over which time the load of these cells was counted; "" if that needs no remark."""
+    figure, rows = table.make_figure(cells[0]), [cell.row for cell in cells]
+    return text_tables.explain_columns([text_tables.make_metric_column(figure, rows)])
 
 
 def list_records(tables: Sequence[LoadTable]) -> Iterator[table_csv.Record]:
@@ -212,7 +224,7 @@ def list_records(tables: Sequence[LoadTable]) -> Iterator[table_csv.Record]:
         for cell, rows in table.rows.items():
             figure = table.make_figure(cell)
             counts = {"runs": count_valid_runs(cell.row), "void_runs": cell.row["voided"]}
-            note = text_tables.explain_columns([text_tables.make_metric_column(figure, [cell.row])])
+            note = _explain_load(table, [cell])
             for group, row in zip(table.groups, rows, strict=True):
                 place: table_csv.Record = {"level": group.level, "routers": len(group.routers)}
                 if table.by == "router":

@@ -37,7 +37,7 @@ def parse_percentile(name: str) -> float | None:
     """Returns the fraction for a name such as `p90`; None if the name is not that of a
     percentile."""
     if re.fullmatch(r"p\d+(\.\d+)?", name) and 0 < float(name[1:]) <= 100:
-        return float(name[1:]) / 100
+        return round(float(name[1:]) / 100, 12)  # so that p99.9 is exactly 0.999
     return None
 
 
@@ -74,7 +74,9 @@ class Split(NamedTuple):
         if not self.settings:
             yield {}, None
             return
-        for labels, group in by_router.label_groups(graph, self.settings, self.is_core_only):
+        for group, labels in by_router.label_groups(
+            graph, self.settings, self.is_core_only
+        ).items():
             yield labels, RouterSet(group.routers, is_level=self.kind == "level")
 
 

@@ -13,14 +13,17 @@ from testbed.summary.answer import remark_lines
 _SIMULATED, _ON_HOSTS = "simulated", "on emulated hosts"
 
 
-def describe_sample(grid: Grid, cells: Sequence[TableCell] = ()) -> str:
+def describe_sample(
+    grid: Grid, cells: Sequence[TableCell] = (), metrics: Sequence[str] = ()
+) -> str:
     """Says which runs the means are of, as in
     `means of 10 simulated runs with 16 hosts and fan-out 2 at 5% loss`. Without `cells`, it is
-    about the whole grid, and names no setting but the fan-out."""
+    about the whole grid, and names no setting but the fan-out. `metrics` replace the chosen
+    ones."""
     rows = [cell.row for cell in cells or grid.cells]
     count = figures.format_span([*filter(None, map(figures.count_valid_runs, rows))] or [0])
-    statistics = percentile_entries.name_statistics(chosen_metrics.list_available_metrics(rows))
-    number, noun = f"{statistics} of {count}", "runs"
+    metrics = metrics or chosen_metrics.list_available_metrics(rows)
+    number, noun = f"{percentile_entries.name_statistics(metrics)} of {count}", "runs"
     if count == "1":
         number, noun = ("single", noun) if len(rows) > 1 else ("one", "run")
     runs = f"{noun}{remark_lines.describe_length(rows)}"

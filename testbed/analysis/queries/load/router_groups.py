@@ -3,8 +3,10 @@
 As at the core, a packet counts where it leaves the group.
 """
 
-from collections.abc import Callable, Mapping, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import replace
+
+import numpy as np
 
 from testbed.analysis.queries.load.loads import CellLoad, Floats, read_cell_loads
 from testbed.records.tables import RunTables
@@ -27,15 +29,22 @@ def count_returns_by_cell(tables: RunTables) -> dict[int, CellLoad]:
     return {load.cell: load for load in read_cell_loads(returned, "router")}
 
 
-def measure_group_load(
-    metric: str, group: Set[str], routers: CellLoad, links: CellLoad | None
+def measure_group_loads(
+    metric: str, groups: Sequence[Set[str]], routers: CellLoad, links: CellLoad | None
 ) -> Floats:
-    """Returns the load of a group of routers in each measurement of a cell. A packet counts only
-    where it leaves the group. `links` is None if the network has no links between routers."""
-    members = [name in group for name in routers.names("router")]
-    load: Floats = MEASURES[metric](routers)[:, members].sum(axis=1)
-    if links is not None and len(group) > 1:
-        ends = zip(links.names("source"), links.names("target"), strict=True)
-        inner = [source in group and target in group for source, target in ends]
-        load -= MEASURES[metric](replace(links, carried=1.0))[:, inner].sum(axis=1)
-    return load
+    """Returns a row for each of the disjoint `groups`, with its load in each measurement of a cell.
+    It is NaN if one of its routers had no counter, like an Open vSwitch. `links` is None if the
+    network has no links between routers."""
+    by_router = dict(zip(routers.names("router"), MEASURES[metric](routers).T, strict=True))
+    loads, group_of = np.zeros((len(groups), len(routers.batches))), {}
+    for number, group in enumerate(groups):
+        for name in sorted(group):
+            loads[number] += by_router.get(name, np.nan)
+            group_of[name] = number
+    if links is not None:
+        by_link = MEASURES[metric](replace(links, carried=1.0)).T
+        sources, targets = links.names("source"), links.names("target")
+        for source, target, load in zip(sources, targets, by_link, strict=True):
+            if source in group_of and group_of[source] == group_of.get(target):
+                loads[group_of[source]] -= load
+    return loads

@@ -110,10 +110,12 @@ def _make_router_cells(
     row. `split_settings` holds `router`, `level` or both."""
     counts = router_rows.RouterLoads(tables)
     for cell in (cell for cell in cells_of([tables]) if has_router_counts(cell.row)):
-        for labels, group in label_groups(cell.conditions.graph, split_settings, only_core):
+        labelled = label_groups(cell.conditions.graph, split_settings, only_core)
+        rows = counts.summarize(cell.row, [*labelled], metric_names)
+        for (group, labels), row in zip(labelled.items(), rows, strict=True):
             yield replace(
                 cell,
-                row=counts.summarize(cell.row, group, metric_names),
+                row=row,
                 settings={**cell.settings, **labels},
                 lower_bounds={},
                 routers=group.routers,
@@ -125,12 +127,14 @@ def _make_router_cells(
 
 def label_groups(
     graph: Graph, split_settings: Sequence[str], only_core: bool
-) -> Iterator[tuple[dict[str, str], router_rows.RouterGroup]]:
-    """Yields each router or level, with its values of the `split_settings`."""
+) -> dict[router_rows.RouterGroup, dict[str, str]]:
+    """Maps each router or level to its values of the `split_settings`."""
+    labelled = {}
     for group in router_rows.list_groups(graph, "router" in split_settings):
         if not (only_core and group.level):
             labels = {"level": str(group.level or "0 (core)"), "router": group.name}
-            yield {name: labels[name] for name in split_settings}, group
+            labelled[group] = {name: labels[name] for name in split_settings}
+    return labelled
 
 
 def is_whole_core(cell: PlotCell) -> bool:

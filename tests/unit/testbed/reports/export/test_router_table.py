@@ -11,6 +11,7 @@ import testbed
 from testbed.cli import main
 from testbed.errors import UsageError
 from testbed.reports.export import router_table
+from testbed.reports.plots import plotted_values
 from tests import released
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
@@ -105,7 +106,6 @@ def test_csv_and_json_have_the_same_rows(tree, tmp_path, capsys):
 @pytest.mark.parametrize(
     ("experiment", "settings", "unit"),
     [
-        ("latency", {"protocols": ["push"], "topology": "ring"}, "packets_per_round"),
         ("latency", {"protocols": ["push"], "topology": "fat_tree"}, "packets_per_round"),
         ("latency", {"protocols": ["push"], "kind": "stream"}, "packets_per_multicast"),
         ("failure_detection", {"loss_ratio": 0.1}, "bytes_per_second"),
@@ -116,6 +116,32 @@ def test_level_0_is_the_core_load_of_the_main_table(simulate, experiment, settin
     core = read_records(result, "level")[0]
     for name in f"{unit}_mean", f"{unit}_high":
         assert core[name] == pytest.approx(result.cells[f"core_{name}"][0])
+
+
+def test_a_core_with_hosts_has_the_same_level_load_in_tables_and_plots(simulate):
+    result = simulate("latency", protocols=["push"], topology="ring", nodes=12, repeats=2)
+    (record,) = read_records(result, "level")
+    (drawn,) = plotted_values.read_table(result.plot(x="level"))["mean"]
+    assert record["packets_per_round_mean"] == pytest.approx(drawn)
+    assert drawn > result.cells["core_packets_per_round_mean"][0]
+
+
+def test_a_router_without_a_counter_has_no_load_and_neither_has_its_level(simulate):
+    result = simulate("latency", protocols=["push"], nodes=8, repeats=2)
+    tables = replace(result.tables, routers=result.tables.routers.query("router != 'r2'"))
+    for by, has_load in ("router", [True, True, False]), ("level", [True, False]):
+        records = read_records(result, by, loaded=[tables])
+        assert [each["packets_per_round_mean"] >= 0 for each in records] == has_load
+        (table,) = router_table.load(result.run_dir, by, loaded=[tables])
+        assert "were not counted" in " ".join(router_table.tabulate(table).notes)
+    drawn = plotted_values.read_table(replace(result, tables=tables).plot(x="router"))
+    assert [*drawn.dropna(subset="mean")["router"]] == ["r0 (core)", "r1"]
+
+
+def test_the_loads_are_called_means_if_the_main_table_has_percentiles(simulate, capsys):
+    stream = {"kind": "stream", "metrics": ["p50"]}
+    simulate("latency", protocols=["push"], nodes=8, repeats=2, **stream).show(by="level")
+    assert "Means of 2 simulated runs" in capsys.readouterr().out
 
 
 def test_void_runs_do_not_count(simulate):
