@@ -135,9 +135,3 @@ def label_groups(
             labels = {"level": str(group.level or "0 (core)"), "router": group.name}
             labelled[group] = {name: labels[name] for name in split_settings}
     return labelled
-
-
-def is_whole_core(cell: PlotCell) -> bool:
-    """Returns whether a split cell stands for the whole core (level 0), and not for one router. A
-    single router counts every pass of a packet."""
-    return cell.routers == cell.conditions.graph.cores and "router" not in cell.settings

@@ -10,7 +10,6 @@ from testbed.analysis.theory.target_laws import UNIFORM
 from testbed.evaluation.rows import figures, router_rows
 from testbed.records import computed
 from testbed.reports.plots import reference_means
-from testbed.reports.plots.general import by_router
 from testbed.reports.plots.general.cells import PlotCell
 from testbed.simulator.oracles.reference import crossings_per_round
 from testbed.verdicts import assumptions as assume
@@ -155,5 +154,6 @@ def _select_load(load: ExpectedLoad, cell: PlotCell, metric: str) -> float:
     load_within_group = sum(
         link_load for ends, link_load in load.links.items() if cell.routers.issuperset(ends)
     )
-    returned = load.returned if by_router.is_whole_core(cell) else 0.0
+    # The core as a level counts a returning packet once, but a single router counts every pass.
+    returned = load.returned if cell.level == 0 and "router" not in cell.settings else 0.0
     return sum(load.routers[name] for name in cell.routers) - load_within_group - returned
