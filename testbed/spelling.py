@@ -4,6 +4,7 @@ A message asks for the spelling when it is made, so users' own text in it stays 
 the few phrases in constants and stored results are replaced later, by `testbed.api.call_arguments`.
 """
 
+import re
 import shlex
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -123,6 +124,12 @@ def join_words(words: Iterable[str], conjunction: str = "and") -> str:
     """Returns the distinct words in a phrase such as "a, b and c"."""
     *others, last = dict.fromkeys(words)
     return f"{', '.join(others)} {conjunction} {last}" if others else last
+
+
+def capitalize(text: str) -> str:
+    """Capitalizes the first letter of a text. Identifiers and acronyms, such as `push_pull` and
+    `srm`, keep their first letter."""
+    return text if re.match(r"\w*_|[^\Waeiouy]{2,}\b", text) else text[0].upper() + text[1:]
 
 
 def wrap_lines(text: str, width: int, indent: int = 0) -> list[str]:

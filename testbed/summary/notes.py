@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from testbed.evaluation.rows.row_settings import capitalize
+from testbed.spelling import capitalize
 
 # These are the subjects of notes that are not about a column.
 MISSING_VALUES = "gaps"

@@ -51,7 +51,7 @@ FAULTS = {
         CUT,
         "summary.answer.result_words.describe_achievement",
         "count == nodes",
-        "is_whole",
+        "is_complete",
         "headline: .*reached all 8 hosts",
     ),
     "a stopped run is called never": Fault(

@@ -482,9 +482,3 @@ def _drop_program_defaults(settings: Sequence[dict[str, Any]]) -> None:
     for name in {*_CHOSEN_FOR_PROGRAMS} - {*list_varied_within_protocol(programs)}:
         for cell_settings in programs:
             cell_settings.pop(name, None)
-
-
-def capitalize(text: str) -> str:
-    """Capitalizes the first letter of a text. Identifiers and acronyms, such as `push_pull` and
-    `srm`, keep their first letter."""
-    return text if re.match(r"\w*_|[^\Waeiouy]{2,}\b", text) else text[0].upper() + text[1:]

@@ -18,11 +18,11 @@ from typing import NamedTuple
 from testbed.errors import UsageError
 from testbed.evaluation.effects.axes import group_by
 from testbed.evaluation.expect import remedy_commands
-from testbed.evaluation.rows.row_settings import capitalize
 from testbed.records import run_directory
 from testbed.reports.terminal import threshold_lines
 from testbed.reports.terminal.console import Terminal
 from testbed.reports.terminal.threshold_lines import VerdictLine
+from testbed.spelling import capitalize
 from testbed.summary.answer.answer import Answer
 from testbed.summary.notes import make_sentences
 from testbed.summary.verdicts import wording

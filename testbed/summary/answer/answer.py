@@ -14,7 +14,7 @@ from typing import Any
 from testbed.evaluation.effects.comparison_table import Table
 from testbed.evaluation.rows import run_kinds
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.row_settings import capitalize
+from testbed.spelling import capitalize
 from testbed.summary.answer import (
     effect_words,
     sample_line,

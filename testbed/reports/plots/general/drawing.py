@@ -14,7 +14,6 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
 from testbed.evaluation.effects.cheapest_cell import limits_differ
-from testbed.evaluation.rows.row_settings import capitalize
 from testbed.reports.plots import plotted_values
 from testbed.reports.plots.general import (
     growth_lines,
@@ -42,6 +41,7 @@ from testbed.reports.plots.general.verdicts import (
 from testbed.reports.plots.style import size_ticks, text_fitting, theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import INK, View
+from testbed.spelling import capitalize
 
 SCREEN_WIDTHS = (7.4, 9.6, 12.0, 13.6)
 """The width in inches of a figure for the screen, with one to four panels side by side."""

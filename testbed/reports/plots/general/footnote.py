@@ -14,7 +14,6 @@ from testbed.analysis import metrics
 from testbed.evaluation.effects.comparability import Mismatch, find_mismatches
 from testbed.evaluation.rows import figures, load_metric, measurement_checks, percentile_entries
 from testbed.evaluation.rows.cell_row import Row
-from testbed.evaluation.rows.row_settings import capitalize
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.reports.plots.general import (
     comparable_parts,
@@ -27,7 +26,7 @@ from testbed.reports.plots.general.cells import (
 )
 from testbed.reports.plots.general.plot_data import PlotData
 from testbed.reports.plots.style import mean_intervals
-from testbed.spelling import join_words
+from testbed.spelling import capitalize, join_words
 from testbed.summary.answer import remark_lines
 
 

@@ -21,7 +21,6 @@ from testbed.analysis import metrics
 from testbed.errors import UsageError
 from testbed.evaluation.effects import pareto
 from testbed.evaluation.rows import figures, measurement_checks
-from testbed.evaluation.rows.row_settings import capitalize
 from testbed.reports.plots.general import (
     drawing,
     labels,
@@ -46,7 +45,7 @@ from testbed.reports.plots.general.points import Point
 from testbed.reports.plots.general.verdicts import Claim
 from testbed.reports.plots.style import text_fitting, theme
 from testbed.reports.plots.view import INK, View
-from testbed.spelling import join_words, spell_option
+from testbed.spelling import capitalize, join_words, spell_option
 from testbed.summary.answer import metric_lines
 
 _CHOSEN_WITH_PROTOCOL = ("protocol", "timing", "round_s")

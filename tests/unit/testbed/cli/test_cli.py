@@ -345,9 +345,9 @@ main(sys.argv[1:])
 """
 
 
-@pytest.mark.thorough
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
-    "command", [["simulate", "latency", "--set", "nodes=8"], ["run", "latency"], ["validate", "C1"]]
+    "command", [["run", "latency"], ["simulate", "latency", "--set", "nodes=8"], ["validate", "C1"]]
 )
 def test_progress_is_shown_before_heavy_libraries_load(command: list[str], tmp_path: Path) -> None:
     """Those that judge and draw load after the runs, so that the first run starts at once."""
