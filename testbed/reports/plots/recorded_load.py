@@ -166,7 +166,7 @@ class RecordedLoad:
     def make_caption(self) -> str:
         lengths_s = [f"{line.intervals['duration_s'].median():.2g}" for line in self.lines]
         sentences = [
-            "Each line covers one gossip until its save, and counts all its rumors, in intervals "
+            "Each gossip is shown until its save, with the packets of all its rumors, in intervals "
             f"of {theme.join_distinct(lengths_s)} s.",
             self.split.note,
         ]
