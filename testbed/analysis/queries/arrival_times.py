@@ -50,9 +50,8 @@ def tabulate_arrivals(tables: RunTables) -> pd.DataFrame:
         pairs, sent = streams.tabulate_first_deliveries(tables), streams.tabulate_multicasts(tables)
         own = spread.select_correct_nodes(tables, sent.rename(columns={"origin": "host"}))
         for rows in pairs, own.assign(delay_s=0.0):
-            parts += [
-                (rows["run"], rows["host"], rows["delay_s"], rows["sent_ns"].to_numpy() / 1e9)
-            ]
+            times_s = rows["delay_s"].to_numpy(), rows["sent_ns"].to_numpy() / 1e9
+            parts.append((rows["run"], rows["host"], *times_s))
     run, host, seconds, sent_s = (np.concatenate(columns) for columns in zip(*parts, strict=True))
     order = np.lexsort((seconds, run))
     numbers = {"run": run[order].astype(int), "host": host[order].astype(int)}

@@ -134,9 +134,10 @@ def _split_row(
 def _name_cells(grid: Grid, cells: Sequence[TableCell]) -> list[str]:
     """Returns the name of each cell, with its size and loss if the cells differ in them."""
     varied = row_settings.list_differing([cell.settings for cell in cells])
+    keys = [key for key in ["nodes", "loss_ratio"] if key in varied]
     names = []
     for cell, name in zip(cells, grid.names(cells), strict=True):
-        own = {key: cell.settings[key] for key in ("nodes", "loss_ratio") if key in varied}
+        own: dict[str, Any] = {key: cell.settings[key] for key in keys}
         names.append(", ".join(filter(None, [name, row_settings.format_settings(own)])))
     return names
 

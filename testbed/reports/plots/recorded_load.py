@@ -126,7 +126,8 @@ class RecordedLoad:
     ) -> float:
         """Draws the lines of the gossip with this index, or all lines. Returns the height of the
         labels above the axes, in inches."""
-        curves, marks = [self._compute_curve(line, metric) for line in self.lines], []
+        curves = [self._compute_curve(line, metric) for line in self.lines]
+        marks: list[live_labels.Mark] = []
         for line, curve in zip(self.lines, curves, strict=True):
             if gossip not in (None, line.gossip):
                 continue

@@ -93,7 +93,8 @@ def draw(tables: Sequence[RunTables], view: View) -> Figure:
     has_load = len(percentiles) < max(1, len(y))
     if has_load and not recorded:
         over_time.require_series(tables, split.option or option, of_routers=bool(split.settings))
-    lines, drawn = {}, 0
+    lines: dict[PlotCell, _Line] = {}
+    drawn = 0
     for each in tables:
         for cell in cells_of([each]):
             own = dict(_make_lines(each, cell, split if has_load else None, bool(percentiles)))
@@ -334,7 +335,7 @@ class TimePlot(drawing.Plot):
         has_no_value, colour = ~np.isfinite(curve["mean"]), self.styles[cell]["color"]
         if has_no_value.any():
             heights = np.full(has_no_value.sum(), marks.INFINITY_POSITION - 0.04 * (place % 5))
-            top = {"transform": axes.get_xaxis_transform(), "gid": "never"}
+            top: dict[str, Any] = {"transform": axes.get_xaxis_transform(), "gid": "never"}
             axes.plot(times[has_no_value], heights, **_make_miss_style("^", colour), **top)
         if _MISSED not in self.layout.y and (missed := (curve[_MISSED] > 0) & ~has_no_value).any():
             style = _make_miss_style("x", colour)
