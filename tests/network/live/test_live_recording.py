@@ -133,3 +133,12 @@ def test_repeated_runs_keep_their_panel(start_network, tmp_path: Path) -> None:
     assert len(older.plot(x="time").axes) == 1
     with pytest.raises(UsageError, match="use timeline"):
         _ = older.recording
+
+
+def test_the_parts_of_one_load_are_no_repeated_runs(start_network, tmp_path: Path) -> None:
+    gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("push", seed=1)
+    gossip.multicast("h1").wait()
+    gossip.core_load(rounds=30)
+    result = gossip.save(results=tmp_path, plots=False)
+    assert (result.tables.runs["kind"] == "saturated").sum() == 2
+    assert len(result.plot(x="time").axes) == 1
