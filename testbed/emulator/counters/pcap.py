@@ -11,7 +11,7 @@ import struct
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -36,11 +36,12 @@ SOL_PACKET, PACKET_STATISTICS = 263, 6
 
 
 @contextmanager
-def capture_packets(router: Any, file: Path) -> Iterator[list[str]]:
+def capture_packets(router: Any, file: Path, bridges: Collection[str] = ()) -> Iterator[list[str]]:
     """Writes each packet that arrives at a router into a file. Yields a list, to which an error is
-    added on exit if the capture is incomplete."""
+    added on exit if the capture is incomplete. The devices in `bridges` are ignored, because their
+    packets have already arrived at one of their ports."""
     complaints: list[str] = []
-    command = [sys.executable, "-I", "-S", "-B", __file__, str(file.absolute())]
+    command = [sys.executable, "-I", "-S", "-B", __file__, str(file.absolute()), *bridges]
     process = router.popen(command, stdout=subprocess.PIPE, stderr=None)
     if not process.stdout.readline():  # it prints a line when it listens
         raise TestbedError(f"cannot capture packets at {router.name}; see the error above")
@@ -54,7 +55,7 @@ def capture_packets(router: Any, file: Path) -> Iterator[list[str]]:
             complaints.append(f"{file.name}: {what}")
 
 
-def write_capture(path: str) -> int:
+def write_capture(path: str, bridges: Collection[str]) -> int:
     """Writes arriving packets to a pcap file until SIGTERM. Returns the number of packets that the
     kernel had no room for."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the runner, which ends us
@@ -82,7 +83,7 @@ def write_capture(path: str) -> int:
             except TimeoutError:
                 continue
             device, protocol, kind, hardware, address = sender
-            if kind == socket.PACKET_OUTGOING:
+            if kind == socket.PACKET_OUTGOING or device in bridges:
                 continue
             came = struct.unpack("ll", notes[0][2])  # seconds and nanoseconds, by the kernel
             size = len(data) + 20
@@ -94,4 +95,4 @@ def write_capture(path: str) -> int:
 
 
 if __name__ == "__main__":
-    print(write_capture(sys.argv[1]))
+    print(write_capture(sys.argv[1], sys.argv[2:]))

@@ -63,6 +63,16 @@ def test_twenty_concurrent_runs_with_loss_equal_a_capture_run_by_run(tmp_path: P
     assert result.summary[0]["core_packets_per_round"]["n"] == (~runs["voided"]).sum()
 
 
+@pytest.mark.long
+def test_a_core_with_its_own_subnet_captures_each_packet_once(tmp_path: Path) -> None:
+    settings = ["topology=chain", "subnets=2", "nodes=4", "clock=real", "round_s=0.1"]
+    options = {"seed": 1, "repeats": 3, "pcap": True, "plots": False, "results": tmp_path}
+    result = testbed.run("latency", protocols=["push"], settings=settings, **options)
+    (file,) = tmp_path.rglob("*.pcap")
+    forwarded = result.tables.routers.query("router == 'r0'")["packets"].sum()
+    assert len([*captured(file)]) == forwarded > 0
+
+
 OUTAGE = """
 [grid]
 protocol = "push"
