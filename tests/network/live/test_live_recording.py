@@ -56,7 +56,7 @@ def test_a_capture_at_the_core_agrees_with_the_recording(start_network, tmp_path
         assert least <= total <= most
     changes = ["loss 50% on level 1", "loss 0% on level 1"]
     assert [text for text in core["changes"] if text] == changes
-    figure = result.plot(x="time", size="column")
+    figure = result.plot(x="time_s", size="column")
     (axes,) = figure.axes
     assert axes.lines[0].get_xdata()[-1] == pytest.approx(ends_s.max())
     assert all(text in figure.caption and text in " ".join(result.notes) for text in changes)
@@ -80,7 +80,14 @@ def test_in_virtual_time_each_round_has_the_calculated_load(start_network, tmp_p
     for hue, name, load in ("level", "1", 4 + 8), ("router", "r0 (core)", 0):
         table = plotted_values.read_table(result.plot(x="time", hue=hue))
         assert table[table[hue] == name]["value"].iloc[changed + 1] == pytest.approx(load)
-    assert "virtual time" in result.plot(x="time", size="column").caption
+    figure = result.plot(x="time", size="column")
+    assert "virtual time" in figure.caption
+    # The time is in rounds, as in the infection curve.
+    load, change = figure.axes[0].lines
+    assert figure.axes[0].get_xlabel().endswith("(rounds)")
+    assert load.get_xdata()[changed] == pytest.approx(changed)
+    assert changed <= change.get_xdata()[0] + 1e-6 < changed + 1
+    assert f"at round {change.get_xdata()[0]:.1f}" in figure.caption
 
 
 def test_later_saves_extend_the_recording(start_network, tmp_path: Path) -> None:

@@ -89,13 +89,17 @@ def tabulate_recording(tables: RunTables) -> pd.DataFrame:
     return pd.concat(frames, ignore_index=True)
 
 
-def describe_changes(gossips: Sequence[RecordedGossip], most: int) -> str:
+def describe_changes(
+    gossips: Sequence[RecordedGossip], most: int, round_s: float | None = None
+) -> str:
     """Lists the first `most` changes with their times, and counts the others. Returns "" if there
-    are none."""
+    are none. With `round_s`, the times are in rounds of that length."""
     phrases = []
     for gossip in gossips:
         which = f" of gossip {gossip.number}" if len(gossips) > 1 else ""
-        phrases += [f"{text} at {time_s:.1f} s{which}" for time_s, text in gossip.changes]
+        for time_s, text in gossip.changes:
+            time = f"round {time_s / round_s:.1f}" if round_s else f"{time_s:.1f} s"
+            phrases.append(f"{text} at {time}{which}")
     if len(phrases) > most:
         phrases[most:] = [f"and {len(phrases) - most} more"]
     return "; ".join(phrases)

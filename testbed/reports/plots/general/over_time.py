@@ -90,6 +90,9 @@ def draw(tables: Sequence[RunTables], view: View) -> Figure:
             "draw the plot arrival_times"
         )
     recorded = None if percentiles else RecordedLoad.collect(tables, view, split)
+    if recorded:
+        rounds_s = {gossip.round_s for gossip in recorded.gossips}
+        recorded.round_s = _choose_time_unit(view, rounds_s, all_cells)
     has_load = len(percentiles) < max(1, len(y))
     if has_load and not recorded:
         over_time.require_series(tables, split.option or option, of_routers=bool(split.settings))
@@ -126,8 +129,7 @@ def draw(tables: Sequence[RunTables], view: View) -> Figure:
         plot = TimePlotWithRecording(
             cells, roles, None, by_cell=by_cell, split=split, lines=recorded
         )
-    elif view.x != TIME and len(lengths_s) == 1 and all(map(_is_timed_in_rounds, cells)):
-        plot.round_s = min(lengths_s)
+    plot.round_s = recorded.round_s if recorded else _choose_time_unit(view, lengths_s, cells)
     omitted = len(all_cells) - drawn
     note = f"Not drawn: {omitted} of {len(all_cells)} configurations without a series."
     subjects = [split.title] * has_load + ["latency"] * bool(percentiles)
@@ -163,6 +165,15 @@ def _is_stream(cell: PlotCell) -> bool:
 
 def _has_missed(line: _Line) -> bool:
     return line.latencies is not None and bool(np.isinf(line.latencies["seconds"]).any())
+
+
+def _choose_time_unit(
+    view: View, rounds_s: Collection[float], cells: Sequence[PlotCell]
+) -> float | None:
+    """Returns the length of a round if the time axis counts rounds, or None for seconds."""
+    if view.x != TIME and len(rounds_s) == 1 and all(map(_is_timed_in_rounds, cells)):
+        return min(rounds_s)
+    return None
 
 
 def _is_timed_in_rounds(cell: PlotCell) -> bool:
