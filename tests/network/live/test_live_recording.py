@@ -2,6 +2,7 @@
 
 import os
 import time
+from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -149,3 +150,21 @@ def test_the_parts_of_one_load_are_no_repeated_runs(start_network, tmp_path: Pat
     result = gossip.save(results=tmp_path, plots=False)
     assert (result.tables.runs["kind"] == "saturated").sum() == 2
     assert len(result.plot(x="time").axes) == 1
+
+
+def test_the_band_of_long_loads_has_one_sample_per_run(
+    start_network: Callable[..., testbed.Network], tmp_path: Path
+) -> None:
+    gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("push", seed=1)
+    gossip.measure_load(rounds=60, repeats=2)
+    result = gossip.save(results=tmp_path, plots=False)
+    seeds = result.tables.runs.set_index("run")["seed"]
+    assert len(seeds) == 4
+    timeline = result.timeline.sort_values(["run", "time_s"])
+    by_seed = timeline["core_packets"].groupby(timeline["run"].map(seeds))
+    first, second = (packets.to_numpy() for _, packets in by_seed)
+    curve = plotted_values.read_table(result.plot(x="time"))
+    assert [*curve["runs"]] == [2] * 30
+    assert np.allclose(curve["mean"], (first + second) / 2)
+    # Student's t for one degree of freedom, times the standard error of two values.
+    assert np.allclose(curve["high"] - curve["mean"], 12.7062 * abs(first - second) / 2)

@@ -10,6 +10,7 @@ import numpy.typing as npt
 import pandas as pd
 
 from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.by_run import get_run_column
 from testbed.analysis.queries.load import independent_runs
 from testbed.analysis.stats import estimates
 from testbed.errors import UsageError
@@ -137,12 +138,13 @@ class Series:
 
 def select_series(tables: RunTables, cell: int, group: RouterSet | None = None) -> Series | None:
     """Returns a cell's series of a group of routers, or by default of the core; None if no valid
-    run covers a whole interval."""
+    run covers a whole interval. The parts in which a script stores a long load are one run."""
     rows = tabulate_intervals(tables, of_routers=group is not None)
     rows = rows[(rows["cell"] == cell) & ~rows["voided"]]
     intervals = sum_load(rows, ["run", "time_s", "duration_s"], group)
     if intervals.empty:
         return None
+    intervals = _join_parts(tables, intervals)
     runs = tables.runs[tables.runs["run"].isin(intervals["run"])]
     round_s = runs["round_s"].max()
     start_s = round_s * max(0, round(intervals["time_s"].min() / round_s))
@@ -154,6 +156,24 @@ def select_series(tables: RunTables, cell: int, group: RouterSet | None = None) 
     if len(edges_s) < 2:
         return None
     return Series(tables, intervals, dict(zip(runs["run"], runs["round_s"], strict=True)), edges_s)
+
+
+def _join_parts(tables: RunTables, intervals: pd.DataFrame) -> pd.DataFrame:
+    """Returns the intervals with the parts of each load end to end, under the number of the first
+    part. Any unmeasured time between two parts is omitted."""
+    samples = independent_runs.number_samples(tables).groupby(tables.batches["first_run"]).first()
+    parts = intervals.groupby("run").agg(begin_s=("time_s", "min"), length_s=("duration_s", "sum"))
+    parts = parts.assign(
+        part=parts.index, sample=samples, round_s=get_run_column(tables, "round_s")
+    )
+    # A rate per round needs rounds of one length.
+    by_load = parts.groupby(["sample", "round_s"])
+    earlier_s = by_load["length_s"].cumsum() - parts["length_s"]
+    shifts_s = by_load["begin_s"].transform("first") - parts["begin_s"] + earlier_s
+    return intervals.assign(
+        run=intervals["run"].map(by_load["part"].transform("first")),
+        time_s=intervals["time_s"] + intervals["run"].map(shifts_s),
+    )
 
 
 def _resample(intervals: pd.DataFrame, column: str, edges_s: Floats) -> Floats:

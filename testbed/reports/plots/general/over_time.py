@@ -23,7 +23,7 @@ from testbed.analysis.queries import arrival_times, played_faults
 from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import over_time
 from testbed.errors import UsageError
-from testbed.evaluation.rows import cell_summary, percentile_entries, run_values
+from testbed.evaluation.rows import cell_summary, percentile_entries
 from testbed.records.tables import RunTables
 from testbed.reports.plots import plotted_values, time_quantities
 from testbed.reports.plots.general import drawing, labels, layout, marks, scales
@@ -196,13 +196,7 @@ def _choose_load(
 def _needs_panels_of_runs(series: Sequence[over_time.Series], view: View) -> bool:
     """Returns whether the runs of live gossip have a mean to show, or the user has grouped them."""
     is_grouped = view.hue or view.col or view.panels > max(1, len(view.y))
-    return any(is_grouped or _count_runs(each) > 1 for each in series)
-
-
-def _count_runs(series: over_time.Series) -> int:
-    """Counts the runs as the tables do, where the parts of one rumor's load are a single run."""
-    runs = run_values.tabulate_runs_with_loads(series.tables)
-    return int(runs["run"].isin([*series.rounds_s]).sum())
+    return any(is_grouped or len(each.rounds_s) > 1 for each in series)
 
 
 def _draw_recording(recorded: RecordedLoad, view: View) -> Figure:
