@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from matplotlib.text import Annotation
 
 from testbed.live import spread_plot
 from testbed.live.spread_series import SpreadSeries
@@ -62,3 +63,16 @@ def test_labels_of_changes_cover_neither_the_data_nor_each_other() -> None:
     assert len(boxes) == len(changes)
     boxes += [axes.bbox, axes.get_legend().get_window_extent()]
     assert all(box.count_overlaps(boxes) == 1 for box in boxes)
+
+
+def test_no_line_crosses_the_labels_of_simultaneous_changes() -> None:
+    changes = [(16.0, "link r1-r3 up"), (19.5, "restart h8"), (19.5, "loss 0% on level 1")]
+    changes += [(19.5, "loss 0% on level 2"), (17.0, "heal")]
+    series = SpreadSeries("push", {}, "h1", [], changes, 20, [(0, 1), (20, 4)], None, None)
+    figure = spread_plot.draw([series])
+    figure.draw_without_rendering()
+    texts = [text for text in figure.axes[0].texts if isinstance(text, Annotation)]
+    labels = [text.get_window_extent().padded(-1) for text in texts if text.get_text()]
+    stems = [text.arrow_patch.get_window_extent() for text in texts if text.arrow_patch]
+    assert len(labels) == len(changes) and stems
+    assert not any(label.overlaps(stem) for label in labels for stem in stems)
