@@ -19,6 +19,7 @@ from testbed.records import run_directory
 from testbed.records.fidelity import achieved_loss
 
 pytestmark = [
+    pytest.mark.long,
     pytest.mark.network,
     pytest.mark.filterwarnings("ignore:.* late", "ignore:.*fell behind", "ignore:.*missing"),
 ]
@@ -42,6 +43,7 @@ def list_children() -> set[str]:
     return {pid for file in files for pid in file.read_text().split()}
 
 
+@pytest.mark.short
 def test_wait_lets_rounds_or_seconds_pass(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=0.05)
     gossip.wait(rounds=4)
