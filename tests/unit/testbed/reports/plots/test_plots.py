@@ -263,6 +263,7 @@ def test_each_size_keeps_its_label_in_a_column(sizes: tuple[int, ...]) -> None:
         assert legibility.faults(figure) == []
 
 
+@pytest.mark.ci_cases(8)
 @pytest.mark.parametrize("name", plots.names())
 def test_labels_leave_no_line_or_panel_with_the_name_of_a_protocol(
     name: str, tables: list[RunTables], simulated: dict[str, list[RunTables]]
