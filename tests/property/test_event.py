@@ -32,7 +32,7 @@ from agents.registry import Plugin
 from agents.runtime.protocol_run import ProtocolRun, RunSpec
 from agents.timing import MODES
 from agents.trace import Event, Trace
-from agents.wire import Packet
+from agents.wire import Packet, Reason
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.trace_recorder import EventFields, Row
 from testbed.simulator.events.unicast_paths import Network
@@ -137,7 +137,13 @@ def agree(plugin: Plugin, simulation: Simulation, **fields: Any) -> None:
                 twin.until(time_ns)
                 twin.run.handle_packet(Packet(1, sender, 0, what), 0, 0, time_ns)
         twin.until(END_NS)
-        assert twin.seen == [seen(row) for row in mine]
+        assert twin.seen == [seen(row) for row in mine if not is_missed_asleep(row)]
+
+
+def is_missed_asleep(row: Row) -> bool:
+    """Whether a node dropped a packet because its radio was off. The row lacks the message, so a
+    twin cannot be given it."""
+    return row[2] == Event.drop and row[5].reason == Reason.radio_off
 
 
 def hearers(me: NodeId, peer: int) -> int:
@@ -255,7 +261,8 @@ def test_a_run_repeats_bit_for_bit_and_loses_nothing_by_itself(
     sent = sum(map(hearers, hosts[sends].tolist(), records["peer"][sends].tolist()))
     heard = np.isin(records["event"], [Event.receive, Event.duplicate])
     if loss == 0 and delay == 0:
-        assert np.count_nonzero(heard) == sent
+        asleep = (records["event"] == Event.drop) & (records["reason"] == Reason.radio_off)
+        assert np.count_nonzero(heard | asleep) == sent
     else:
         assert np.count_nonzero(heard) <= sent
     delivered = list(hosts[records["event"] == Event.deliver])

@@ -49,12 +49,12 @@ def test_the_headline_says_that_a_chosen_mean_omits_missed_deliveries() -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("name", "metric"),
-    [("core_packets_per_multicast", "added_core_packets"), ("Traffic", "traffic")],
+    ("name", "words"),
+    [("core_packets_per_multicast", "mean load was 8 packets"), ("Traffic", "mean of traffic was")],
 )
-def test_a_chosen_metric_may_have_any_name_that_a_claim_takes(tmp_path, name, metric) -> None:
+def test_a_chosen_metric_may_have_any_name_that_a_claim_takes(tmp_path, name, words) -> None:
     quiet = {"results": tmp_path, "plots": False, "progress": False}
     result = testbed.simulate(
         "latency", protocol="centralized", nodes=8, repeats=2, metrics=[name], **quiet
     )
-    assert f"mean of {metric} was" in result.headline and "lack" not in result.headline
+    assert words in result.headline and "lack" not in result.headline
