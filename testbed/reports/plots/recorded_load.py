@@ -22,7 +22,7 @@ lazy from testbed.reports.plots import plotted_values
 lazy from testbed.reports.plots.general import drawing, labels, layout, scales
 lazy from testbed.reports.plots.style import live_labels, text_fitting, theme, user_axes
 lazy from testbed.reports.plots.style.renaming import rename
-lazy from testbed.reports.plots.time_quantities import LOADS, Split
+lazy from testbed.reports.plots.time_quantities import LOADS, Split, TimeUnit
 lazy from testbed.reports.plots.view import INK, View
 lazy from testbed.spelling import spell_option
 
@@ -49,8 +49,7 @@ class RecordedLoad:
     lines: Sequence[_Line]
     view: View
     split: Split
-    round_s: float | None = None
-    """The length of a round if the time is shown in rounds; None for seconds."""
+    time_unit: TimeUnit = field(default_factory=TimeUnit)
     axis_notes: dict[str, None] = field(default_factory=dict)
     """Sentences for the caption, as an ordered set."""
 
@@ -130,26 +129,26 @@ class RecordedLoad:
         labels above the axes, in inches."""
         curves = [self._compute_curve(line, metric) for line in self.lines]
         marks: list[live_labels.Mark] = []
-        unit_s = self.round_s or 1
+        convert = self.time_unit.convert
         for line, curve in zip(self.lines, curves, strict=True):
             if gossip not in (None, line.gossip):
                 continue
             edges_s = np.append(curve["time_s"], (curve["time_s"] + curve["duration_s"]).iloc[-1])
             loads = np.append(curve["value"], curve["value"].iloc[-1])
             style = self._styles[self._identify(line)]
-            axes.plot(edges_s / unit_s, loads, drawstyle="steps-post", **style)
+            axes.plot(convert(edges_s), loads, drawstyle="steps-post", **style)
             colour = INK if line.labels else style["color"]
             changes = self.gossips[line.gossip].changes
-            own = [live_labels.Mark(time_s / unit_s, text, colour) for time_s, text in changes]
+            own = [live_labels.Mark(convert(time_s), text, colour) for time_s, text in changes]
             marks = own if line.labels else marks + own  # the routers share their gossip's changes
         every = pd.concat(curves)
         ends_s = every["time_s"] + every["duration_s"]
         y_label = f"{self.split.kind} load ({LOADS[metric].unit})"
-        x_label = f"time since the gossip started ({'rounds' if self.round_s else 's'})"
+        x_label = f"time since the gossip started ({self.time_unit.name})"
         if gossip is not None:
             x_label = f"{self._names[gossip]}: {x_label}"
         self._set_axis(axes, "y", [*every["value"]], y_label, panel_size[1])
-        self._set_axis(axes, "x", [*ends_s / unit_s], x_label, panel_size[0])
+        self._set_axis(axes, "x", [*convert(ends_s)], x_label, panel_size[0])
         height, omitted = live_labels.mark_changes(axes, marks, panel_size[0])
         self.axis_notes[live_labels.describe_omitted_labels(omitted)] = None
         return height
@@ -170,16 +169,15 @@ class RecordedLoad:
 
     def make_caption(self) -> str:
         medians_s = [line.intervals["duration_s"].median() for line in self.lines]
-        lengths = theme.join_distinct(f"{each / (self.round_s or 1):.2g}" for each in medians_s)
-        unit = "s" if not self.round_s else "round" if lengths == "1" else "rounds"
         sentences = [
             "Each gossip is shown until its save, with the packets of all its rumors, in intervals "
-            f"of {lengths} {unit}.",
+            f"of {self.time_unit.format_durations(medians_s, 2)}.",
             self.split.note,
         ]
         if self.split.settings and len(self.gossips) == 1 and self.gossips[0].is_late:
             sentences.append("The machine was late.")
-        if changes := recording.describe_changes(self.gossips, _CHANGES_IN_CAPTION, self.round_s):
+        round_s = self.time_unit.round_s
+        if changes := recording.describe_changes(self.gossips, _CHANGES_IN_CAPTION, round_s):
             sentences.append(f"Changes: {changes}.")
         sentences += self.axis_notes
         first, shared = self._settings[0], {}

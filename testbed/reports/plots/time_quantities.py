@@ -1,17 +1,35 @@
 """The quantities that can be drawn against time: loads, and percentiles of a stream's latency. A
-load is that of the core, or is split by router or level."""
+load is that of the core, or is split by router or level. The time is in rounds or seconds."""
 
 import re
-from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, NamedTuple
 
 lazy from testbed.analysis.queries.load.over_time import RouterSet
 lazy from testbed.errors import UsageError
 lazy from testbed.reports.plots.general import by_router
 lazy from testbed.reports.plots.general.cells import SUBNET, PlotCell
+lazy from testbed.reports.plots.style import theme
 lazy from testbed.reports.plots.view import View
 lazy from testbed.spelling import spell_option
 lazy from topologies.graph import Graph
+
+
+class TimeUnit(NamedTuple):
+    """The unit of a time axis: rounds of the length `round_s`, or with None seconds."""
+
+    round_s: float | None = None
+
+    @property
+    def name(self) -> str:
+        return "rounds" if self.round_s else "s"
+
+    def convert(self, seconds: Any) -> Any:
+        return seconds / (self.round_s or 1)
+
+    def format_durations(self, durations_s: Iterable[float], digits: int) -> str:
+        numbers = theme.join_distinct(f"{self.convert(each):.{digits}g}" for each in durations_s)
+        return "1 round" if self.round_s and numbers == "1" else f"{numbers} {self.name}"
 
 
 class Load(NamedTuple):

@@ -38,7 +38,7 @@ from testbed.reports.plots.general.plot_data import Panel
 from testbed.reports.plots.general.points import Point
 from testbed.reports.plots.recorded_load import RecordedLoad
 from testbed.reports.plots.style import mean_intervals, text_fitting, theme
-from testbed.reports.plots.time_quantities import LOADS, Split, parse_percentile
+from testbed.reports.plots.time_quantities import LOADS, Split, TimeUnit, parse_percentile
 from testbed.reports.plots.view import INK, View
 from testbed.spelling import spell_option
 
@@ -92,7 +92,7 @@ def draw(tables: Sequence[RunTables], view: View) -> Figure:
     recorded = None if percentiles else RecordedLoad.collect(tables, view, split)
     if recorded:
         rounds_s = {gossip.round_s for gossip in recorded.gossips}
-        recorded.round_s = _choose_time_unit(view, rounds_s, all_cells)
+        recorded.time_unit = _choose_time_unit(view, rounds_s, all_cells)
     has_load = len(percentiles) < max(1, len(y))
     if has_load and not recorded:
         over_time.require_series(tables, split.option or option, of_routers=bool(split.settings))
@@ -129,7 +129,7 @@ def draw(tables: Sequence[RunTables], view: View) -> Figure:
         plot = TimePlotWithRecording(
             cells, roles, None, by_cell=by_cell, split=split, lines=recorded
         )
-    plot.round_s = recorded.round_s if recorded else _choose_time_unit(view, lengths_s, cells)
+    plot.time_unit = recorded.time_unit if recorded else _choose_time_unit(view, lengths_s, cells)
     omitted = len(all_cells) - drawn
     note = f"Not drawn: {omitted} of {len(all_cells)} configurations without a series."
     subjects = [split.title] * has_load + ["latency"] * bool(percentiles)
@@ -169,11 +169,10 @@ def _has_missed(line: _Line) -> bool:
 
 def _choose_time_unit(
     view: View, rounds_s: Collection[float], cells: Sequence[PlotCell]
-) -> float | None:
-    """Returns the length of a round if the time axis counts rounds, or None for seconds."""
+) -> TimeUnit:
     if view.x != TIME and len(rounds_s) == 1 and all(map(_is_timed_in_rounds, cells)):
-        return min(rounds_s)
-    return None
+        return TimeUnit(min(rounds_s))
+    return TimeUnit()
 
 
 def _is_timed_in_rounds(cell: PlotCell) -> bool:
@@ -217,8 +216,7 @@ class TimePlot(drawing.Plot):
 
     by_cell: Mapping[PlotCell, _Line] = field(default_factory=dict)
     split: Split = field(default_factory=Split)
-    round_s: float | None = None
-    """The length of a round if the time is shown in rounds; None for seconds."""
+    time_unit: TimeUnit = field(default_factory=TimeUnit)
 
     @cached_property
     def points(self) -> Mapping[tuple[str, PlotCell], Point]:
@@ -260,9 +258,6 @@ class TimePlot(drawing.Plot):
             curves[name, cell] = curve
         return curves
 
-    def _convert_time(self, seconds: Any) -> Any:
-        return seconds / (self.round_s or 1)
-
     @cached_property
     def spans(self) -> Mapping[PlotCell, Sequence[played_faults.Span]]:
         return {
@@ -278,12 +273,12 @@ class TimePlot(drawing.Plot):
 
     def _draw_panel(self, axes: Axes, panel: Panel, panel_size: Sequence[float]) -> None:
         self._set_up_y_axis(axes, panel.metric, panel_size)
-        curves = pd.concat(self.curves.values())
-        x_scale = scales.Scale(0, self._convert_time((curves[TIME] + curves["duration_s"]).max()))
+        curves, unit = pd.concat(self.curves.values()), self.time_unit
+        x_scale = scales.Scale(0, unit.convert((curves[TIME] + curves["duration_s"]).max()))
         if self.layout.view.xscale == "log":
-            x_scale = x_scale.as_log([*self._convert_time(curves[TIME] + curves["duration_s"] / 2)])
+            x_scale = x_scale.as_log([*unit.convert(curves[TIME] + curves["duration_s"] / 2)])
         label = "time of sending" if LOADS.keys().isdisjoint(self.layout.y) else "time"
-        self._set_axis(axes, "x", x_scale, label, "rounds" if self.round_s else "s", panel_size)
+        self._set_axis(axes, "x", x_scale, label, unit.name, panel_size)
         needs_bars = _has_unequal_faults(panel.cells)
         for place, cell in enumerate(panel.cells):
             curve = self.curves[panel.metric, cell]
@@ -322,7 +317,7 @@ class TimePlot(drawing.Plot):
         if len(curve) == 1:  # a point would not show the length of the interval
             curve = pd.concat([curve, curve])
             times_s = curve[TIME] + curve["duration_s"] * [0, 1]
-        style, times = self.styles[cell], self._convert_time(times_s)
+        style, times = self.styles[cell], self.time_unit.convert(times_s)
         markers = min(_MARKERS, max(2, _PANEL_MARKERS / count))
         colour, step = style["color"], math.ceil(len(curve) / markers)
         if self._has_bands(count):
@@ -342,7 +337,7 @@ class TimePlot(drawing.Plot):
     def _mark_misses(self, axes: Axes, cell: PlotCell, curve: pd.DataFrame, place: int) -> None:
         """Marks the infinite and unknown values of a percentile at the top of the panel. Without a
         panel for the missed deliveries, it also marks the other times at which some were missed."""
-        times = self._convert_time(curve[TIME] + curve["duration_s"] / 2)
+        times = self.time_unit.convert(curve[TIME] + curve["duration_s"] / 2)
         has_no_value, colour = ~np.isfinite(curve["mean"]), self.styles[cell]["color"]
         if has_no_value.any():
             heights = np.full(has_no_value.sum(), marks.INFINITY_POSITION - 0.04 * (place % 5))
@@ -355,7 +350,7 @@ class TimePlot(drawing.Plot):
     def _shade_faults(self, axes: Axes, cell: PlotCell, bar_row: int | None) -> None:
         """Shades a cell's faults. With `bar_row`, a bar in the cell's colour marks them too."""
         for kind, *ends_s in self.spans[cell]:
-            colour, (begin, end) = self.shades[kind], map(self._convert_time, ends_s)
+            colour, (begin, end) = self.shades[kind], map(self.time_unit.convert, ends_s)
             if end == begin:
                 axes.axvline(begin, color=colour, lw=theme.scale_mark(3), zorder=0.4)
             else:
@@ -403,11 +398,9 @@ class TimePlot(drawing.Plot):
             has_intervals = has_bands and any(curve["low"].notna().any() for curve in loads)
             counts = [curve["runs"].max() for curve in loads]
             level = mean_intervals.LEVEL if has_intervals else None
-            durations = [self._convert_time(curve["duration_s"].iloc[0]) for curve in loads]
-            lengths = theme.join_distinct(f"{duration:.3g}" for duration in durations)
-            unit = "s" if not self.round_s else "round" if lengths == "1" else "rounds"
+            durations_s = [curve["duration_s"].iloc[0] for curve in loads]
             means = mean_intervals.describe_run_counts(counts, level)
-            yield f"{means}, in intervals of {lengths} {unit}."
+            yield f"{means}, in intervals of {self.time_unit.format_durations(durations_s, 3)}."
         if latencies:
             runs = theme.join_distinct(curve["runs"].max() for curve in latencies)
             yield (
