@@ -77,6 +77,14 @@ def is_requested(tables: Sequence[RunTables], view: View) -> bool:
     return view.x in ("time", TIME) and not any(view.x in c.settings for c in cells_of(tables))
 
 
+def has_core_load(tables: Sequence[RunTables]) -> bool:
+    """Returns whether live gossip has a recording of the core's load, or a valid run has a series
+    of it."""
+    cells = ((each, cell.row["cell"]) for each in tables for cell in cells_of([each]))
+    recorded = RecordedLoad.collect(tables, View(), Split())
+    return bool(recorded) or any(over_time.select_series(each, cell) for each, cell in cells)
+
+
 def draw(tables: Sequence[RunTables], view: View) -> Figure:
     """Draws the quantities `view.y` over time. Raises `UsageError` if no valid run has them, or if
     the view does not fit."""

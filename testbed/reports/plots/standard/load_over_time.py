@@ -6,7 +6,6 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.load import recording
-from testbed.errors import UsageError
 from testbed.records.tables import RunTables
 from testbed.reports.plots.general import layout, over_time
 from testbed.reports.plots.view import View
@@ -27,7 +26,4 @@ def fits(tables: Sequence[RunTables]) -> bool:
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    try:
-        return over_time.draw(tables, View(x="time"))
-    except UsageError:
-        return None
+    return over_time.draw(tables, View(x="time")) if over_time.has_core_load(tables) else None

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import numpy as np
 import pytest
 import scipy
@@ -112,6 +114,18 @@ def test_timed_faults_get_the_plot_in_the_unit_of_the_other_plots(outage, tmp_pa
     assert read_shades(figure) == [("link down", 0, 5)]
     with pytest.raises(UsageError, match="these runs are not streams"):
         single.plot(x="time", y="p50")
+
+
+def test_the_default_plot_is_omitted_only_for_lack_of_data(outage, tmp_path, monkeypatch) -> None:
+    def fail(*_) -> None:
+        raise UsageError("another problem")
+
+    monkeypatch.setattr(load_over_time.over_time, "draw", fail)
+    with pytest.raises(UsageError, match="another problem"):
+        load_over_time.draw([outage.tables])
+    assert load_over_time.draw([simulate(tmp_path, "", repeats=1).tables]) is None
+    void = replace(outage.tables, batches=outage.tables.batches.assign(voided=True))
+    assert load_over_time.draw([void]) is None
 
 
 def test_a_result_without_a_series_per_router_says_why(tmp_path) -> None:
