@@ -14,6 +14,12 @@ from testbed.live.saving.measurement import Measurement
 from testbed.records import collector
 
 
+def has_overlap(measured: Measurement, stored: Collection[Sequence[int]]) -> bool:
+    since_ns, until_ns = measured.span_ns
+    # On links without delay, a multicast may take no time.
+    return any(start == since_ns or (start < until_ns and since_ns < end) for start, end in stored)
+
+
 def select_new_parts(measured: Measurement, stored: Collection[Sequence[int]]) -> list[Measurement]:
     """Returns the parts of a measurement that lie outside the `stored` spans of its copies. Only a
     load can be split. Any other run is returned whole if it is longer than all of its copies."""

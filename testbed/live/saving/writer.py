@@ -17,7 +17,7 @@ import shutil
 import sys
 import warnings
 from collections import Counter, defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from functools import cache
@@ -264,8 +264,7 @@ class _MergedRuns:
 
     def _remove_copies(self, kept: dict[RunKey, dict[Any, Any]]) -> int:
         """Removes the rounds of new runs in virtual time that another gossip has stored, and
-        returns the number of such runs. `kept` has the rows of the stored runs, with their origins.
-        The runs that a new one replaces are removed from it."""
+        returns the number of such runs. `kept` has the stored runs' rows, with their origins."""
         stored: defaultdict[tuple[int, int, int], list[RunKey]] = defaultdict(list)
         for key, row in kept.items():
             if not row["voided"]:  # otherwise a copy may take its place in the analysis
@@ -278,19 +277,11 @@ class _MergedRuns:
                 for key in stored[cell, each.order.seed, int(each.order.sources[0])]:
                     if key in kept and key[0] != each.gossip_id:
                         spans[key] = kept[key]["span_ns"]
-            since_ns, until_ns = each.span_ns
-            for start_ns, end_ns in spans.values():
-                # On links without delay, a multicast may take no time.
-                if start_ns == since_ns or (start_ns < until_ns and since_ns < end_ns):
-                    count += 1
-                    break
+            count += copies.has_overlap(each, spans.values())
             for part in copies.select_new_parts(each, spans.values()):
                 self._new.append(part)
                 self._cells_of_new_runs.append(cell)
-                kept.pop(part.key, None)
-                if part.settings.kind != "saturated" and not part.reasons:
-                    for key in spans:  # these runs are the beginning of the new one
-                        del kept[key]
+                _remove_replaced_runs(kept, part, spans)  # before the next run is compared
         return count
 
     def _register_cell(self, cell: Cell) -> int:
@@ -539,6 +530,17 @@ class _NewRuns(RunTableBuffer):
         }
         self._write_checkpoint(message_types.renumber_types(experiment, tables), self._run, ())
         return runs
+
+
+def _remove_replaced_runs(
+    kept: dict[RunKey, dict[Any, Any]], new: Measurement, copy_keys: Iterable[RunKey]
+) -> None:
+    """Removes a new run's earlier save from `kept`. A valid multicast also replaces its stored
+    copies, which are only its beginning."""
+    kept.pop(new.key, None)
+    if new.settings.kind != "saturated" and not new.reasons:
+        for key in copy_keys:
+            del kept[key]
 
 
 def _is_stored(
