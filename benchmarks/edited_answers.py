@@ -6,16 +6,6 @@ An edit changes a constant, an operator or a condition, drops a line, cuts a loo
 state. Edits of the methods that students write come first, then those of the skeleton. An edit must
 keep all points if `edited_answers.toml` says why the text allows it, and lose points otherwise.
 Right solutions in other styles must keep all points, too.
-
-These are the results of `--edits 100`:
-
-    Assignment        Edits  Fail to run  Diagnosed  Detected only by comparison  Pass
-    push              41     12           27         1                            1
-    pull              54     14           32         7                            1
-    topology_aware    82     14           61         5                            2
-    rumor             66     16           40         8                            2
-    failure_detector  86     15           35         33                           3
-    repair            84     12           47         13                           12
 """
 
 from __future__ import annotations

@@ -9,14 +9,7 @@ a total has effects in over 8% of its experiments, or the truth in under 90% of 
 The cases cover each source of dependence between rounds: loss bursts, weather, faults, fixed views,
 queues, slow timers and long delays. Each cell has the default number of runs.
 
-docs/internals/statistics.md lists the totals for FIRST_SEED 3000. In each case, at least 90% of the
-intervals contain the true value, with these exceptions:
-
-- Saturated runs with queues: 33 of 40, and 38 of 40 with another seed.
-- Fixed views: 74% for disseminations and 76% for streams. In one run of fifty, a host is in no
-  other host's view. Such a dissemination lasts until the horizon.
-
-Long loss bursts also skew the values: disseminations reach 92% with 20 runs, but 83% with 10.
+docs/internals/statistics.md gives the results for FIRST_SEED 3000.
 """
 
 from __future__ import annotations

@@ -8,8 +8,6 @@ to the registered family, including the parts that are judged by models. If a pa
 further looks follow. The result is how often each part is supported.
 
     python benchmarks/fault_power.py [--quick] [--validations 500] [--stretch 1.03] [--markdown]
-
-With `--quick --validations 100`, all parts hold in every validation.
 """
 
 from __future__ import annotations

@@ -7,9 +7,6 @@ binomial. Only the means enter the rules, so a trial takes a millisecond, and ra
 The hierarchy gets the bounds of two subnets, which are never wider than its own.
 
     python benchmarks/growth_power.py [--trials 5000]
-
-With `--trials 8000`, all ten growth rates hold in 7,988 trials, and in 7,852 without the last two
-doublings.
 """
 
 from __future__ import annotations

@@ -13,17 +13,9 @@ lossless networks, with random `repeats`, `concurrent`, `rounds` and `clock`. A 
 intervals of all its two to four metrics contain the known value; with fixed peers the load must be
 exact. Each case also has an upper and a lower bound that are wrong by 10%.
 
-    Arguments                   Passed, random peers   Passed, fixed peers   False bounds kept
-    1000 1100 (version 0.4.0)   49 of 57               43 of 43              0 of 200
-    1000 1030 --kind stream     14 of 16               14 of 14              0 of 60
-    1000 1030 --kind detector   9 of 11                19 of 19              0 of 60
-    0 8 --engine skip           2 of 3                 5 of 5                0 of 16
+A case with `repeats = 1` may fail, because one run cannot show the variance between runs.
 
-Seven of the 13 failures have `repeats = 1`, which cannot show the variance between runs.
-
-`1000 1100 --kind samples` uses 4 to 18 hosts, and keeps no false bound. The interval contains the
-known value in 32 of 33 cases with dead hosts, 32 of 34 with timers of 30 to 300 rounds, and 33 of
-33 with fractions of runs or hosts.
+`--kind samples` uses 4 to 18 hosts, and timers of 30 to 300 rounds.
 
 `--engine real` needs an idle machine. It allows an error of 1%, because counters are read slightly
 before or after the ends of a run. In real time, the count for a stream or a failure detector also

@@ -6,18 +6,6 @@ The mean of all runs of a cell counts as its true mean. Each line has the shares
 and that are refuted, if the worst true ratio is at the limit, 20% within it, and 20% beyond it.
 Half of the claims have <=, and half >=. The exit status is 1 if over 5% hold or are refuted at the
 limit.
-
-These are the percentages of claims that hold / are refuted, resampled from 300 simulated runs. The
-first column is the worst case among 5 or 35 runs per cell and one or two pairs, with 1,000 claims
-each. The other columns use one pair, 35 runs per cell and 100 claims.
-
-    Metric                                  At the limit   20% within   20% beyond
-    rounds_to_all, against push             2.5 / 3.3      89 / 0       0 / 85
-    traffic, against push                   2.8 / 2.3      73 / 0       0 / 55
-    rounds_second_half, with 70% loss       2.9 / 2.7      69 / 0       0 / 46
-    rounds_to_all, half of the hosts dead   3.2 / 2.8      93 / 0       0 / 72
-    reached_all                             1.0 / 1.3      38 / 0       0 / 23
-    residue, which is 0 in most runs        0.1 / 0.3      0 / 0        0 / 2
 """
 
 from __future__ import annotations

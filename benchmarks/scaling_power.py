@@ -10,8 +10,6 @@ margins, C11's constant (1.03) and C12's load (1.05) are wrong. They may be supp
 of the validations.
 
     python benchmarks/scaling_power.py [--validations 1000] [--stretch 1.03] [--load 1.05]
-
-With `--validations 100 --load 1.05`, C12 is false, and all its parts hold in one validation.
 """
 
 from __future__ import annotations

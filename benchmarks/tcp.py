@@ -13,23 +13,8 @@ trip, the machine is too busy, and the hosts' times are too long.
 The default cases were fixed before the model was written. They take five minutes on hosts.
 `--measured` stores the times of hosts in a file, and reads the cases that the file already has.
 
-These are the mean times in ms on Linux 7.3 with two cores, with 95% intervals over 100 connections
-(10 without loss), each followed by the model's time. The emulated round trips were about 2 ms too
-long. On an overloaded machine, emulated transfers can take four times as long.
-
-    RTT     Loss  Message  First               Second              Third
-    40 ms   0%    30 kB    72 ± 2 / 68         36 ± 1 / 33         72 ± 1 / 68
-    40 ms   0%    300 kB   239 ± 1 / 228       152 ± 1 / 146       241 ± 2 / 228
-    40 ms   0.5%  30 kB    83 ± 6 / 73         54 ± 10 / 42        87 ± 4 / 73
-    40 ms   0.5%  300 kB   348 ± 34 / 287      279 ± 35 / 249      416 ± 37 / 393
-    40 ms   3%    30 kB    105 ± 12 / 94       93 ± 15 / 81        104 ± 8 / 111
-    40 ms   3%    300 kB   774 ± 98 / 771      1386 ± 116 / 1323   1698 ± 96 / 1710
-    160 ms  0%    30 kB    254 ± 2 / 248       98 ± 2 / 93         254 ± 2 / 248
-    160 ms  0%    300 kB   778 ± 4 / 762       213 ± 2 / 206       592 ± 3 / 602
-    160 ms  0.5%  30 kB    273 ± 10 / 262      144 ± 22 / 127      288 ± 19 / 266
-    160 ms  0.5%  300 kB   1058 ± 101 / 1005   712 ± 127 / 683     1323 ± 151 / 1262
-    160 ms  3%    30 kB    347 ± 39 / 328      315 ± 49 / 271      394 ± 38 / 391
-    160 ms  3%    300 kB   2639 ± 339 / 2767   4367 ± 371 / 4795   5540 ± 317 / 6233
+Emulated round trips can be 2 ms too long. On an overloaded machine, emulated transfers can take
+four times as long. docs/internals/agreement.md gives the model's error.
 """
 
 from __future__ import annotations
