@@ -10,7 +10,7 @@ import numpy as np
 
 from agents.options import suggest_names
 from testbed.analysis.queries import host_clock, missed_hosts, program_runs
-from testbed.claims.rules import one_size, target_check
+from testbed.claims.rules import one_size, target_check, three_levels
 from testbed.claims.rules.model_samples import ModelSampler
 from testbed.claims.rules.shared_faults import widen_for_shared_faults
 from testbed.errors import UsageError, warn_plugin_failed
@@ -46,6 +46,11 @@ def load(name: str) -> ModuleType:
             f"{suggest_names(name, [*map(_get_claim_id, names()), *names()])}"
         )
     return _import_claim(known[name.lower()])
+
+
+def is_main(claim: Claim) -> bool:
+    """Returns whether a default validation tests the claim. The manual details only these."""
+    return claim.id[1:].isdigit() or claim.id == three_levels.CLAIM
 
 
 def registered() -> dict[str, int]:

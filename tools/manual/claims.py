@@ -16,7 +16,8 @@ from pathlib import Path
 
 from testbed import claims
 from testbed.analysis.stats.estimates import Interval
-from testbed.claims.rules import srm_arms, target_check, three_levels
+from testbed.claims.registry import is_main
+from testbed.claims.rules import srm_arms, target_check
 from testbed.records.schema_checks import RunError
 from testbed.spelling import wrap_lines
 from testbed.verdicts import assumptions as assume
@@ -173,13 +174,13 @@ def make_claims_page() -> str:
         (f"*{name}*", _join_requirements(group, defining=name))
         for name, group in _REQUIREMENT_SETS.items()
     )
-    further = ((f"`{each.id}`", each.statement) for each in by_id if not _is_main(each))
+    further = ((f"`{each.id}`", each.statement) for each in by_id if not is_main(each))
     sections = [
         HEAD,
         markdown.format_table(("Family", "Claims"), members),
         _RULES,
         markdown.format_table(("Name", "Requirements"), requirements),
-        *map(_format_claim_section, filter(_is_main, by_id)),
+        *map(_format_claim_section, filter(is_main, by_id)),
         _FURTHER,
         markdown.format_table(("Claim", "Statement"), further),
     ]
@@ -188,11 +189,6 @@ def make_claims_page() -> str:
 
 def _load_claims() -> list[Claim]:
     return [claims.load(name).CLAIM for name in claims.names()]
-
-
-def _is_main(claim: Claim) -> bool:
-    """Returns whether a default validation tests the claim."""
-    return claim.id[1:].isdigit() or claim.id == three_levels.CLAIM
 
 
 def _format_claim_section(claim: Claim) -> str:

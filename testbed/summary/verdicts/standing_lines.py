@@ -17,6 +17,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from testbed import spelling
+from testbed.claims import registry
 from testbed.summary.verdicts import wording
 from testbed.verdicts import claim_standing, more_runs_advice, size_series
 from testbed.verdicts.claim import WHOLE_CLAIM
@@ -203,7 +204,10 @@ def suggest_remedy(standing: Standing, *, of_validation: bool = True) -> str:
             return "this was expected; docs/reference/claims.md explains why"
         if first.remedy or standing.own or not of_validation:
             return first.remedy
-        return "compare the plot with the assumptions in docs/reference/claims.md"
+        file = "docs/reference/claims.md"
+        if standing.claim and not registry.is_main(standing.claim):
+            file = registry.load(standing.id).__name__.replace(".", "/") + ".py"
+        return f"compare the plot with the assumptions in {file}"
     for row in failed:
         if row.voided and row.blocked:
             return (

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -53,6 +54,15 @@ def test_a_title_needs_each_part_that_it_rests_on(name: str) -> None:
         unjudged = [row(claim.id, needed, **OUTSIDE) if r.part == needed else r for r in rows]
         assert not standing(unjudged).holds and standing(unjudged).status == 4
         assert claim.title not in standing_lines.describe_standing(standing(unjudged))
+
+
+@pytest.mark.parametrize("name", claims.names())
+def test_a_refuted_claim_names_the_file_with_its_assumptions(name: str) -> None:
+    claim = claims.load(name).CLAIM
+    rows = [row(claim.id, part, verdict=REFUTED) for part in claim.parts]
+    file = standing_lines.suggest_remedy(standing(rows)).split()[-1]
+    text = (Path(__file__).parents[4] / file).read_text()
+    assert f"## {claim.id}: " in text or "assumptions=" in text
 
 
 def test_a_partly_tested_claim_says_why_instead_of_naming_its_parts() -> None:
