@@ -142,9 +142,13 @@ class RunError(UsageError):
 def read_document(path: Path) -> dict[str, Any]:
     """Reads the JSON object in a file. Raises `RunError` if it is missing or damaged."""
     try:
-        text = json.dumps(json.loads(path.read_bytes()), ensure_ascii=False)
+        data = path.read_bytes()
+        content = json.loads(data)
         # A recorded path may have bytes that are not UTF-8, which no page or table could show.
-        content = json.loads(text.encode(errors="surrogateescape").decode(errors="replace"))
+        # They are stored as surrogates, whose escapes range from \ud800 to \udfff.
+        if b"\\ud" in data.lower() or not data.isascii():
+            text = json.dumps(content, ensure_ascii=False)
+            content = json.loads(text.encode(errors="surrogateescape").decode(errors="replace"))
     except FileNotFoundError:
         raise RunError(f"{path}: missing; name another run, or run it again") from None
     except OSError as error:

@@ -242,3 +242,21 @@ def test_an_unreadable_table_is_not_called_damaged(
     monkeypatch.setattr(pa, "OSFile", refuse)
     with pytest.raises(RunError, match=r"runs\.parquet: Permission denied; specify a readable run"):
         run_directory.read_table(whole, "runs")
+
+
+@pytest.mark.parametrize(
+    ("stored", "shown"),
+    [
+        (rb"caf\u00e9", "caf\xe9"),
+        (rb"\ud83d\ude00", "\U0001f600"),
+        (rb"caf\udce9", "caf\ufffd"),
+        (rb"caf\uDCE9", "caf\ufffd"),
+        (b"caf\xed\xb3\xa9", "caf\ufffd"),
+    ],
+)
+def test_only_bytes_that_are_not_utf_8_are_replaced_in_a_document(
+    stored: bytes, shown: str, tmp_path: Path
+) -> None:
+    file = tmp_path / "manifest.json"
+    file.write_bytes(b'{"path": "%s"}' % stored)
+    assert schema_checks.read_document(file) == {"path": shown}
