@@ -1,5 +1,6 @@
 """Tabulates the metrics of each run. A cell's summary row has the means of these values."""
 
+import numpy as np
 import pandas as pd
 
 from testbed.analysis import metrics
@@ -43,28 +44,33 @@ def merge_parts(tables: RunTables, runs: pd.DataFrame) -> pd.DataFrame:
     """
     if "script" not in tables.manifest:
         return runs
-    merged = runs.copy()
+    names = runs.columns.intersection([*_TOTALS, *metrics.names()])
+    merged, dropped = runs.copy(), []
+    figures = runs[names].to_numpy(float, copy=True)  # pandas is slow to set single values
     for _, parts in runs[runs["kind"] == "saturated"].groupby(["cell", "seed"]):
-        valid = parts[~parts["voided"].astype(bool)]
-        kept = (valid if len(valid) else parts).index[0]
-        merged = merged.drop(parts.index.drop(kept))
+        valid = parts.index[~parts["voided"].astype(bool)]
+        kept = (valid if len(valid) else parts.index)[0]
+        dropped += [*parts.index.drop(kept)]
         if len(valid) > 1:
-            merged.loc[kept, "stop_ns"] = valid["stop_ns"].max()
-            for name in runs.columns.intersection([*_TOTALS, *metrics.names()]):
-                merged.loc[kept, name] = _merge_values(name, valid)
-    return merged
+            merged.at[kept, "stop_ns"] = parts["stop_ns"][valid].max()
+            rows = runs.index.get_indexer(valid)
+            rounds = parts["window_rounds"][valid].to_numpy(float)
+            for column, name in enumerate(names):
+                figures[rows[0], column] = _merge_values(name, figures[rows, column], rounds)
+    merged.loc[:, names] = figures
+    return merged.drop(dropped)
 
 
-def _merge_values(name: str, parts: pd.DataFrame) -> float:
-    """Returns the value of a metric for a whole run, from its parts."""
-    values = parts[name].astype(float)
+@np.errstate(divide="ignore", invalid="ignore")  # the result is NaN if no round was measured
+def _merge_values(name: str, values: np.ndarray, rounds: np.ndarray) -> float:
+    """Returns the value of a metric for a whole run, from the values and lengths of its parts."""
     # A cost, such as the packets sent, adds up over the parts unless it is a fraction.
     is_count = display(name).cost and not traits(name).is_share
     if is_count or name in (*_TOTALS, "run_rounds", "window_rounds"):
-        return float(values.sum(skipna=False))
+        return float(values.sum())
     # A peak is the largest of the parts. Equal values skip the mean, to avoid rounding errors.
-    if traits(name).kind == "peak" or values.nunique() == 1:
-        return float(values.max())
+    smallest, largest = np.fmin.reduce(values), np.fmax.reduce(values)  # these ignore NaN
+    if traits(name).kind == "peak" or smallest == largest:
+        return float(largest)
     # Weight each part by the number of rounds that it measured.
-    rounds = parts["window_rounds"]
-    return float((values * rounds / rounds.sum()).sum(skipna=False))
+    return float((values * rounds / np.nansum(rounds)).sum())
