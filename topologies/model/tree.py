@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import pairwise, product
@@ -301,43 +301,6 @@ class Tree:
         for here, there in pairwise(self.path(a, b)):
             lost += (1 - lost) * self._adjacent[here][there].leaving(here).loss_ratio
         return lost
-
-    def loss_classes(self) -> dict[tuple[str, str], float]:
-        """The path loss of every class of host pairs, by (sender's subnet, receiver's subnet).
-
-        If the hosts of a subnet have different losses, each of them is a class of its own, by name.
-        So are hosts with different paths, if links between routers lose packets.
-        """
-        senders = self._group_hosts_by_loss(lambda host: host.send.loss_ratio)
-        receivers = self._group_hosts_by_loss(lambda host: host.receive.loss_ratio)
-        if any(each.up.loss_ratio or each.down.loss_ratio for each in self.links):
-            sending, receiving = self.sender_group, self.receiver_group
-            senders = self._group_hosts_by_loss(
-                lambda host: (host.send.loss_ratio, sending[host.node])
-            )
-            receivers = self._group_hosts_by_loss(
-                lambda host: (host.receive.loss_ratio, receiving[host.node])
-            )
-        classes = {}
-        for (source, nodes), (target, (receiver, *_)) in product(senders, receivers):
-            others = [node for node in (nodes[0], nodes[-1]) if node != receiver]
-            if others:
-                classes[source, target] = self.path_loss(others[0], receiver)
-        return classes
-
-    def _group_hosts_by_loss(
-        self, loss: Callable[[Host], object]
-    ) -> list[tuple[str, Sequence[int]]]:
-        """Returns (name, nodes) for each subnet whose hosts have the same `loss`, and for each
-        single host of the other subnets."""
-        classes: list[tuple[str, Sequence[int]]] = []
-        for subnet in self.subnets:
-            hosts = self.hosts_of(subnet.name)
-            if len({loss(host) for host in hosts}) == 1:
-                classes.append((subnet.name, self._spans[subnet.name]))
-            else:
-                classes += [(host.name, (host.node,)) for host in hosts]
-        return classes
 
     def link_above(self, router: str) -> Link | None:
         """The link that joins a router to the one above it; None for the core."""

@@ -179,8 +179,7 @@ class EventSimulation(Workloads):
         self.progress.note(title)
         boot, network = self._get_network(cell)
         if chunk[0].new_network:
-            classes = {f"{a}->{b}": loss for (a, b), loss in network.graph.loss_classes().items()}
-            self.add_network(boot, network.graph, composed_loss=classes)
+            self.add_network(boot, network.graph)
         self._begin_cell(network, cell)
         self._last_checkpointed_batch, done = chunk[0].number - 1, []
         for batch in chunk:

@@ -113,12 +113,6 @@ def test_loss_ratios_of_links_and_receiver_compound_along_a_path() -> None:
     assert graph.path_loss(0, 7) == 0.875
     assert graph.path_loss(0, 1) == 0.5
     assert graph.path_loss(0, 0) == 0.0
-    assert graph.loss_classes() == {
-        ("s1", "s1"): 0.5,
-        ("s1", "s2"): 0.875,
-        ("s2", "s1"): 0.875,
-        ("s2", "s2"): 0.5,
-    }
 
 
 def test_the_loss_of_each_direction_of_a_link_is_its_own() -> None:
@@ -134,12 +128,7 @@ def test_the_loss_of_each_direction_of_a_link_is_its_own() -> None:
     assert (graph.path_loss(0, 1), graph.path_loss(1, 0)) == (0.25, 0.0)
 
 
-def test_a_subnet_of_one_host_has_no_class_of_its_own() -> None:
-    graph = two_subnets.build(hosts=3, loss_ratio=0.5)
-    assert set(graph.loss_classes()) == {("s1", "s1"), ("s1", "s2"), ("s2", "s1")}
-
-
-def test_hosts_with_unequal_receive_loss_get_their_own_loss_classes() -> None:
+def test_the_receive_loss_of_a_host_applies_only_to_the_paths_to_it() -> None:
     graph = two_subnets.build(hosts=4)
     bad = type(graph.hosts[0])
     first = graph.hosts[0]
@@ -148,9 +137,8 @@ def test_hosts_with_unequal_receive_loss_get_their_own_loss_classes() -> None:
         receive=Impairment(loss_ratio=0.1),
     )
     graph = Graph("x", graph.routers, graph.subnets, (lossy, *graph.hosts[1:]), graph.links)
-    classes = graph.loss_classes()
-    assert classes["s1", "h1"] == classes["s2", "h1"] == 0.1
-    assert classes["s1", "h2"] == classes["s1", "s2"] == 0.0
+    assert graph.path_loss(1, 0) == graph.path_loss(2, 0) == 0.1
+    assert graph.path_loss(0, 1) == graph.path_loss(0, 2) == 0.0
 
 
 def test_a_switched_subnet_needs_no_router_inside_itself() -> None:

@@ -180,7 +180,7 @@ def test_routes_around_a_link_are_kept_or_named() -> None:
     around = {("h1", "h2"): ("r1", "r3", "r2")}
     graph = convert(replace(ring, routes=around), "ring").graph
     assert (loss(graph), graph.link("r1", "r2").in_tree) == (0.5, False)
-    assert sorted(graph.loss_classes().values()) == [0, 0.5]
+    assert (graph.path_loss(0, 1), graph.path_loss(1, 0)) == (0.5, 0)
     assert manifest_json.from_text(manifest_json.to_text(graph)) == graph
     twice = replace(ring, routes={("h1", "h2"): ("r1", "r2", "r3", "r1", "r2")})
     assert convert(twice, "ring").left_out[0].startswith("its routes (h1 to h2")

@@ -103,7 +103,7 @@ def test_loss_end_to_end_is_at_the_receiver_and_per_link_on_all_links() -> None:
     graph = hierarchy.build(hosts=8, loss_ratio=0.1, loss="per_link")
     assert graph.path_loss(0, 1) == pytest.approx(1 - 0.9**2)
     assert graph.path_loss(0, 7) == pytest.approx(1 - 0.9**6)
-    assert graph.loss_classes()["s1", "s2"] == pytest.approx(1 - 0.9**4)
+    assert graph.path_loss(0, 2) == pytest.approx(1 - 0.9**4)
 
 
 def test_the_way_up_may_differ_from_the_way_down() -> None:

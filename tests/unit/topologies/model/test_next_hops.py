@@ -129,7 +129,8 @@ def test_sites_have_shares_and_links_of_their_own():
 def test_any_link_can_be_impaired_by_its_name():
     graph = impaired(meshes.ring(), "D-A loss_ratio=0.5")
     assert [link.name for link in graph.links if link.up.loss_ratio] == ["A-D"]
-    assert set(graph.loss_classes().values()) == {0, 0.5}
+    nodes = range(graph.nodes)
+    assert {graph.path_loss(a, b) for a in nodes for b in nodes if a != b} == {0, 0.5}
     with pytest.raises(GraphError, match="no link 'A-C'"):
         impaired(graph, "A-C loss_ratio=0.5")
 
