@@ -280,6 +280,11 @@ def _make_parameter(name: str, hint: Any, default: Any) -> Parameter:
     options = [kind for kind in get_args(hint) or (hint,) if kind is not type(None)]
     choices = tuple(options) if get_origin(hint) is Literal else ()
     kinds = {get_origin(kind) or kind for kind in options}
+    if not kinds or isinstance(default, dict | set):
+        raise GraphError(
+            f"parameter {name} = {default!r}: make it a number, a string or a list, "
+            f"as in `{name}: int = 2` or `{name}: int | None = None`"
+        )
     kind = str if choices else tuple if Sequence in kinds else kinds.pop()
     return Parameter(
         *(name, kind, default, about.unit, about.low, about.high, choices, about.help),

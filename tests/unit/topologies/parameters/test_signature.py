@@ -6,6 +6,7 @@ import pytest
 
 from agents.options import suggest_names
 from topologies import hierarchy, two_subnets
+from topologies.graph import topology
 from topologies.model.errors import GraphError
 from topologies.parameters.signature import describe, fill, sizes
 
@@ -146,3 +147,17 @@ def test_many_names_are_cut_short() -> None:
     listed = suggest_names("r9999", [f"r{n}" for n in range(100)])
     assert listed.endswith(" and 88 more")
     assert suggest_names("x", []) == "available: none"
+
+
+@pytest.mark.parametrize(
+    ("shape", "message"),
+    [
+        (lambda size=None: None, r"size = None: .*`size: int \| None = None`"),
+        (lambda size={}: None, "size = {}: make it a number, a string or a list"),
+        (lambda size: None, "`size` has no default"),
+        (lambda **sizes: None, r"`\*\*sizes` has no default; give each parameter a name"),
+    ],
+)
+def test_a_parameter_that_cannot_be_described_is_rejected(shape, message):
+    with pytest.raises(GraphError, match=message):
+        describe(topology(shape))
