@@ -185,6 +185,7 @@ def judge(case: Case, mistake: str, folder: Path) -> list[Verdict]:
     return trials.verdicts(mutant, [*case.refuted], settings, folder)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     "case",
     [case if {"C12", "hierarchy"} & {*case.refuted} else further(case) for case in CASES],

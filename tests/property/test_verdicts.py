@@ -52,6 +52,7 @@ def judge(tables):
 # 1. A verdict covers only what ran.
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", first_seeds(1, of=12))
 def test_a_claim_on_a_configuration_without_runs_does_not_hold(seed):
     rng = Random(seed)
@@ -87,6 +88,7 @@ def test_a_claim_on_a_size_without_runs_does_not_hold(engine):
     assert [*read_verdicts(judge(replace(result.tables))).values()] == ["open"]
 
 
+@pytest.mark.thorough
 def test_a_comparison_needs_each_baseline_that_it_names():
     simulate(protocols=["push", "topology_aware"], nodes=[6, 8], repeats=4, seed=1)
     result = extend(protocols="pull", nodes=6)
@@ -159,7 +161,7 @@ def test_a_short_run_has_the_complete_value_or_a_lower_bound_of_it(seed, engine)
             assert np.allclose(rows[metric][is_final], final[metric][is_final]), metric
 
 
-@pytest.mark.ci_cases(1)
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", first_seeds(1, of=40))
 @each_engine
 def test_a_shorter_time_limit_reverses_only_a_verdict_that_names_it(seed, engine):
@@ -266,7 +268,7 @@ ADDITIONS = (
 )
 
 
-@pytest.mark.ci_cases(1)
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", first_seeds(2, of=30))
 def test_an_extension_changes_only_what_it_names(seed):
     """Both `hierarchy` and most protocols have a setting `fan_out`."""

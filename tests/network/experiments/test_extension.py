@@ -43,7 +43,7 @@ def test_a_new_protocol_and_a_new_loss_rate_complete_the_grid(tmp_path):
     assert of_mine != of_push
 
 
-@pytest.mark.ci_cases(1)
+@pytest.mark.thorough
 @pytest.mark.parametrize(("name", "length"), [("latency", "repeats"), ("core_load", "rounds")])
 def test_new_runs_take_the_round_that_auto_chose_for_their_cell(
     name, length, tmp_path, monkeypatch

@@ -77,6 +77,7 @@ def run(folder: Path, suite: str, *options: str) -> dict[str, ElementTree.Elemen
     return {case.attrib["name"].removeprefix("test_"): case for case in cases}
 
 
+@pytest.mark.thorough
 def test_each_ending_of_a_test_comes_out_of_its_lab_under_xdist(tmp_path: Path) -> None:
     options = ("-n", "1", "-o", "junit_logging=system-out", "-o", "junit_family=xunit1")
     cases = run(tmp_path, SUITE, *options)

@@ -105,7 +105,7 @@ def test_datagrams_that_the_kernel_holds_back_void_their_cell(tmp_path, monkeypa
     assert "had already been counted as lost" in tables.health["reasons"][0]
 
 
-@pytest.mark.ci_cases(1)
+@pytest.mark.thorough
 @pytest.mark.parametrize(("name", "size"), [("latency", "repeats=3"), ("core_load", "rounds=8")])
 def test_agents_that_answer_forever_meet_a_limit(tmp_path, name, size):
     echo = mutant(tmp_path, "actions.append(Send(sender, message))")

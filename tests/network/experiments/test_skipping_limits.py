@@ -91,6 +91,7 @@ def test_runs_that_come_near_a_limit_are_void_and_need_real_time(tmp_path, limit
     assert reason.endswith("the remedy is real time (--set clock=real)")
 
 
+@pytest.mark.thorough
 def test_verdicts_on_times_allow_for_the_delay_of_ignored_rates(tmp_path):
     """Fifteen frames of 1,260 bytes leave the source at 1 Mbit/s, which takes over 150 ms."""
     expected = {

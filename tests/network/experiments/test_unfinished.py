@@ -143,6 +143,7 @@ def test_a_killed_command_suggests_freeing_memory_and_resuming(tmp_path: Path) -
     )
 
 
+@pytest.mark.thorough
 def test_two_commands_draw_the_plots_of_one_run_at_once(tmp_path: Path) -> None:
     small = ["--protocol", "push", "--set", "nodes=8,16", "--repeats", "2"]
     assert begun("simulate", "latency", *small, "--results", str(tmp_path)).wait() == 0

@@ -182,6 +182,7 @@ def emulated(folder: Path) -> Path:
     return emulation.emulate(small, seed=1, folder=folder, progress=Progress())
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("room", "words"),
     [

@@ -38,6 +38,7 @@ def explained(document: dict[str, object], hosts: int = 8) -> None:
     assert document["plots"] == {} and not (path / "plots").exists()
 
 
+@pytest.mark.thorough
 def test_four_runs_at_once_do_not_see_each_other(tmp_path: Path) -> None:
     """One folder, the same addresses, ports and names of devices: each as if it were alone."""
     before = sorted(os.listdir("/sys/class/net"))
@@ -94,6 +95,7 @@ def test_a_container_that_hides_parts_of_proc_gets_a_one_line_error(tmp_path: Pa
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.thorough
 @pytest.mark.skipif(os.geteuid() != 0, reason="runc without root wants a user with sub-ids")
 def test_a_run_inside_a_container_whose_proc_is_whole(tmp_path: Path) -> None:
     """As `docker run --security-opt seccomp=unconfined --security-opt systempaths=unconfined`."""

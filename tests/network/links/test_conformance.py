@@ -58,6 +58,7 @@ def test_loss(backend: str, ratio: float) -> None:
     measure(backend, lambda run: weather.of_loss(run, ratio, count, PER_S[backend], TESTS))
 
 
+@pytest.mark.thorough
 @elsewhere
 def test_loss_elsewhere(backend: str, place: Place) -> None:
     measure(backend, lambda run: weather.of_loss(run, 0.3, 10_000, PER_S[backend], TESTS), place)

@@ -126,6 +126,7 @@ def test_measured_path_loss_matches_the_graph(backend: str) -> None:
         assert plausible(lost, 16_000, graph.path_loss(0, node), tests=4), f"{lost} of 16,000 lost"
 
 
+@pytest.mark.thorough
 def test_loss_on_every_link_is_met_on_the_way_up_as_well(backend: str) -> None:
     graph = two_subnets(4, receive=loss(0.3), across=loss(0.4), send=loss(0.2))
     with Network(graph) as net:

@@ -194,6 +194,7 @@ def test_losses_at_a_link_that_is_down_are_not_checked(start_network) -> None:
     assert line == "not checked: lost packets of push, because a link was down"
 
 
+@pytest.mark.thorough
 @pytest.mark.long
 def test_the_prompt_shows_a_rumor_that_loses_packets_and_says_where() -> None:
     rule = "h4 nft 'add table ip t; add chain ip t c { type filter hook input priority 0; }; "

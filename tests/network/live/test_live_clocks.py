@@ -175,6 +175,7 @@ def test_losses_that_a_seed_repeats_are_tested_once(start_network, monkeypatch) 
     assert first == again and 0 < first[0] < first[1] and 0 < changed[0] < changed[1]
 
 
+@pytest.mark.thorough
 def test_the_copy_of_an_instant_multicast_is_reported(start_network, tmp_path) -> None:
     net = start_network("two_subnets", nodes=4, clock="skip")
     with pytest.warns(Notice, match="count only once"):
@@ -292,6 +293,7 @@ def test_a_wait_ends_when_the_gossip_is_stopped(start_network) -> None:
         monitor.check()
 
 
+@pytest.mark.thorough
 def test_a_gossip_must_stay_well_below_the_rate_limits(start_network, tmp_path) -> None:
     """Four frames of over 100 bytes in each direction need over 3.2 ms of a round at 1 Mbit/s."""
     net = start_network("two_subnets", nodes=4, level1={"rate_mbit": 1}, clock="skip")

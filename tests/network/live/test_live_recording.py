@@ -28,6 +28,7 @@ _FORWARDING_NS = 5_000_000
 """The time allowed between the capture of a packet and its count."""
 
 
+@pytest.mark.thorough
 def test_a_capture_at_the_core_agrees_with_the_recording(start_network, tmp_path: Path) -> None:
     net = start_network("hierarchy", branches="2x2", hosts=8)
     with ExitStack() as stack:
@@ -127,6 +128,7 @@ def test_a_gossip_whose_runs_are_copies_keeps_its_recording(start_network, tmp_p
     assert [*changes] == ["loss 100% on level 1", "loss 100% on level 2"]
 
 
+@pytest.mark.thorough
 def test_repeated_runs_keep_their_panel(start_network, tmp_path: Path) -> None:
     gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("push", round_s=0.1)
     gossip.measure_load(rounds=6, repeats=2)
@@ -143,6 +145,7 @@ def test_repeated_runs_keep_their_panel(start_network, tmp_path: Path) -> None:
         _ = older.recording
 
 
+@pytest.mark.thorough
 def test_the_parts_of_one_load_are_no_repeated_runs(start_network, tmp_path: Path) -> None:
     gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("push", seed=1)
     gossip.multicast("h1").wait()
@@ -152,6 +155,7 @@ def test_the_parts_of_one_load_are_no_repeated_runs(start_network, tmp_path: Pat
     assert len(result.plot(x="time").axes) == 1
 
 
+@pytest.mark.thorough
 def test_the_band_of_long_loads_has_one_sample_per_run(
     start_network: Callable[..., testbed.Network], tmp_path: Path
 ) -> None:

@@ -311,6 +311,7 @@ def stall(gossip: testbed.Gossip, monkeypatch, method: str, times: int) -> None:
     monkeypatch.setattr(gossip._state.controller.monitor, method, stalled)
 
 
+@pytest.mark.thorough
 def test_late_rumors_and_counts_are_repeated(start_network, monkeypatch) -> None:
     gossip = start_network("two_subnets", nodes=6).start_gossip("push", round_s=0.3)
     stall(gossip, monkeypatch, "start", 1)
@@ -337,6 +338,7 @@ def test_a_count_that_is_always_late_is_saved_as_void(start_network, monkeypatch
     assert counts["core_packets"] / counts["rounds"] == pytest.approx(load)
 
 
+@pytest.mark.thorough
 def test_a_full_set_of_counters_gives_no_figure(start_network, monkeypatch) -> None:
     monkeypatch.setattr(session, "RunCounters", partial(session.RunCounters, size=1))
     gossip = start_network("two_subnets", nodes=8).start_gossip("push", round_s=ROUND_S)
@@ -522,6 +524,7 @@ with testbed.Network("two_subnets", nodes=4) as net:
 """
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("ending", "is_drawn"),
     [

@@ -92,6 +92,7 @@ def test_a_learning_switch_installs_its_flows(installed, tmp_path, controller, t
     assert re.search(r'priority=77,\S*dl_dst=[0:]*2 actions=output:("s1-eth)?2', said)
 
 
+@pytest.mark.thorough
 def test_a_topo_takes_the_controller_and_switch_of_mn(installed, tmp_path: Path) -> None:
     file = tmp_path / "topo.py"
     file.write_text("from mininet.topo import LinearTopo\ntopos = {'two': lambda: LinearTopo(2)}")

@@ -63,6 +63,7 @@ def test_cells_sweeps_and_extensions_share_the_draws_of_a_seed():
     assert before == (random.getstate(), np.random.get_state()[1].tolist())
 
 
+@pytest.mark.thorough
 def test_a_resumed_run_finds_its_seed(monkeypatch):
     add = Checkpoints.add
 

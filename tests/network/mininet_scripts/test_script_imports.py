@@ -48,7 +48,7 @@ def test_an_unused_file_is_not_imported(file: str, tmp_path: Path) -> None:
     assert "helper runs" not in run_gossip(tmp_path, {"mine.py": script, file: HELPER})
 
 
-@pytest.mark.ci_cases(1)
+@pytest.mark.thorough
 @pytest.mark.parametrize("module", ["helper", "bottleneck", "bottleneck.topo", "zoneinfo"])
 def test_a_script_keeps_the_module_that_it_has_imported(module: str, tmp_path: Path) -> None:
     script = (

@@ -571,6 +571,7 @@ def counted():
 COUNTERS = r"Sent (\d+) bytes (\d+) pkt \(dropped (\d+),.*\s+backlog (\w+) (\d+)p"
 
 
+@pytest.mark.thorough
 @pytest.mark.long
 def test_tc_has_netem_s_default_limit_and_counters(shell):
     steps = """

@@ -108,7 +108,7 @@ def test_a_program_may_take_its_hosts_address_for_that_of_the_machine() -> None:
         assert client.recv(99) == b"hello"
 
 
-@pytest.mark.ci_cases(1)
+@pytest.mark.thorough
 @pytest.mark.parametrize("wire", ["udp", "tcp"])
 def test_a_flood_has_the_same_figures_by_ports_as_by_addresses(tmp_path: Path, wire: str) -> None:
     tables = play(tmp_path, *describe_twins(tmp_path, wire), core_delay_ms=20)

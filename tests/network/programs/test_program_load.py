@@ -52,6 +52,7 @@ def test_packets_after_the_last_delivery_count(tmp_path, habits, repeats, packet
     assert not row["cost_until"]
 
 
+@pytest.mark.thorough
 def test_without_a_core_they_count_between_the_groups(tmp_path: Path) -> None:
     (sites := tmp_path / "sites.csv").write_text("rtt_ms,a,b\na,0,2\nb,2,0\n")
     row = summary(tmp_path, RESENDS, repeats=2, topology=str(sites))

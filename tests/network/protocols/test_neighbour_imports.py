@@ -26,6 +26,7 @@ def test_each_protocol_has_its_own_helper(setting, tmp_path: Path, monkeypatch) 
     assert traffic["one"] > 0 == traffic["two"]
 
 
+@pytest.mark.thorough
 @pytest.mark.in_lab
 def test_a_script_saves_each_protocol_with_its_own_helper(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)

@@ -69,6 +69,7 @@ def test_a_run_survives_its_connection_and_the_command_that_asked_for_it(
     assert not list(jobs.iterdir()), "what has arrived is removed there"
 
 
+@pytest.mark.thorough
 def test_a_run_that_is_stopped_ends_the_command_that_waits_for_it(
     sshd: Path, tmp_path: Path
 ) -> None:
@@ -156,6 +157,7 @@ def test_a_protocols_data_travel_and_private_files_stay(sshd: Path, tmp_path: Pa
     assert "mine.py reads fan.txt, which is not sent" in machine.remote(*run)[2]
 
 
+@pytest.mark.thorough
 def test_each_remote_failure_is_reported_in_one_line(sshd: Path, tmp_path: Path) -> None:
     machine = Machine(sshd, tmp_path)
 

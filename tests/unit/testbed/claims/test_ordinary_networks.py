@@ -78,6 +78,7 @@ def test_sizes_that_cannot_be_compared_are_named(tmp_path):
     assert reason.endswith("one group size is half of another (here: 4, 6 hosts)")
 
 
+@pytest.mark.thorough
 @pytest.mark.long
 def test_long_delays_do_not_refute_the_factor_of_two(tmp_path):
     tables = simulated(tmp_path, *LOSS, "access_delay_ms=600", repeats=60)

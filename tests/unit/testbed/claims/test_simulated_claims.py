@@ -63,7 +63,7 @@ JUDGED = {
 """What each part of a claim finds in its experiment, made small."""
 
 
-@pytest.mark.ci_cases(8)
+@pytest.mark.ci_cases(3)
 @pytest.mark.parametrize("asked", JUDGED, ids=lambda asked: asked[0])
 def test_simulated_claims_measure_their_expected_values(
     asked: tuple[str, ...], tmp_path: Path

@@ -11,7 +11,7 @@ from testbed import cli
 SMALL = ["latency", "--protocol", "push", "--set", "nodes=8", "--repeats", "2"]
 
 
-@pytest.mark.ci_cases(1)
+@pytest.mark.thorough
 @pytest.mark.long
 @pytest.mark.parametrize("name", ["run-15:30", "./~", os.fsdecode(b"k\xf6ln [%20]*")])
 def test_a_folder_is_no_uri_and_needs_no_encoding(tmp_path, monkeypatch, name):

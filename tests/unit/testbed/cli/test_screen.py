@@ -34,6 +34,7 @@ sys.exit(main())
 """
 
 
+@pytest.mark.thorough
 def test_the_answer_is_printed_once_before_plots_and_claims_are_imported(tmp_path):
     command = [sys.executable, "-c", NOTES_IMPORTS, *SMALL, "--results", tmp_path]
     before, _, after = subprocess.check_output(command, text=True).partition("imports ")
@@ -152,6 +153,7 @@ def test_ctrl_c_after_the_answer_keeps_the_verdicts_on_bounds(tmp_path):
     assert row.verdict == "refuted"
 
 
+@pytest.mark.thorough
 def test_plots_are_drawn_even_if_stdout_is_a_closed_pipe(tmp_path):
     read, write = os.pipe()
     os.close(read)

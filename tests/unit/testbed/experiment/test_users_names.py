@@ -118,6 +118,7 @@ def write_text_option(folder: Path, owner: str, name: str) -> Path:
     return file
 
 
+@pytest.mark.ci_cases(6)
 @pytest.mark.parametrize("owner", ["protocol", "topology"])
 @pytest.mark.parametrize(("function", "name"), YIELDING_KEYWORDS)
 def test_a_keyword_means_the_option_of_the_user(function, name, owner, plan, tmp_path) -> None:

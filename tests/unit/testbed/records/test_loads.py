@@ -233,6 +233,7 @@ def test_the_claim_holds_and_notices_a_wrong_link_and_a_wrong_protocol(tmp_path)
     assert verdicts(replace(tables, links=links.assign(packets=more))).count("refuted") == 2
 
 
+@pytest.mark.thorough
 def test_hosts_too_few_to_share_equal_paths_give_no_verdict_on_growth(simulate):
     tables = simulate(SATURATED, topology="ring", nodes=[6, 12, 18, 24, 48], rounds=10).tables
     _, growth, *_ = claims.load("backbone").judge([tables], {})

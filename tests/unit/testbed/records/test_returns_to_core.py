@@ -110,6 +110,7 @@ def test_each_run_and_message_type_has_the_packets_of_the_traces(tmp_path, rate)
     assert len(expected) and by_type[expected.index].tolist() == expected.tolist()
 
 
+@pytest.mark.thorough
 @pytest.mark.long
 def test_the_load_is_predicted_and_a_result_without_the_counts_keeps_its_line(tmp_path):
     result = simulate(tmp_path, "core_load", "protocol=push", "lan=switched", "rounds=300")

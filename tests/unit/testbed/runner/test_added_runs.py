@@ -49,6 +49,7 @@ def list_words(result):
     return [wording.word(each) for each in result.verdicts if each.claim == "expect"]
 
 
+@pytest.mark.thorough
 def test_added_runs_are_those_of_more_repeats():
     result = simulate()
     [cell] = result.tables.manifest["experiment"]["cells"]
@@ -110,6 +111,7 @@ FIXED = [
 SMALL = {"protocols": ["push", "pull"], "nodes": 4}
 
 
+@pytest.mark.thorough
 def test_all_readers_agree_on_a_result_with_added_runs(capsys):
     claims = [
         "rounds_to_all(push) <= 20 in 96% of the runs",

@@ -204,6 +204,7 @@ def test_an_extension_keeps_the_users_length_or_gives_long_runs(tmp_path: Path) 
     assert (row["measured_rounds"], row["interval_omits"]) == ([8, 12], ["slow_timers"])
 
 
+@pytest.mark.thorough
 def test_a_repeat_of_divided_runs_is_a_new_experiment(tmp_path, monkeypatch, capfd) -> None:
     with monkeypatch.context() as older:
         older.setattr(saturation, "is_steady", lambda cell: True)

@@ -50,6 +50,7 @@ def test_the_slowdown_is_predicted_for_the_scripts_source(judge) -> None:
     assert chosen.low < chosen.predicted < chosen.high
 
 
+@pytest.mark.thorough
 @pytest.mark.long
 def test_growth_is_not_judged_from_within_the_subnet_that_waits_longest(judge) -> None:
     sizes = [[1, hosts, hosts] for hosts in (2, 4, 8, 16, 40)]

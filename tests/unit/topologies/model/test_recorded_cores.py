@@ -31,6 +31,7 @@ def find_other_cores(family: str, seeds: Iterable[int] = range(8)) -> list[str]:
     return lines
 
 
+@pytest.mark.ci_cases(12)
 @pytest.mark.parametrize("family", families.FAMILIES)
 def test_a_family_keeps_its_cores(family: str) -> None:
     assert find_other_cores(family) == [line for line in RECORD if line.startswith(f"{family}:")]

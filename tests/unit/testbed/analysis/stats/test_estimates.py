@@ -197,6 +197,7 @@ def test_running_a_subset_never_makes_a_test_easier() -> None:
     assert not alone.rejected
 
 
+@pytest.mark.thorough
 @pytest.mark.long
 @settings(max_examples=15)  # statsmodels collects garbage at each call
 @given(st.lists(st.floats(0, 0.2), min_size=1, max_size=8), st.integers(0, 4))

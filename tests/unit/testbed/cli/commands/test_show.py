@@ -201,7 +201,7 @@ def test_a_wrong_stored_verdict_does_not_decide_the_exit_status(command) -> None
     assert file.read_bytes() == stored
 
 
-@pytest.mark.ci_cases(1)
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", ["page.html", "table.md"])
 def test_a_report_shows_the_claims_that_were_stated_later(command, name) -> None:
     command(f"simulate {SMALL} --expect 'median rounds_to_all <= 54.5'")
@@ -238,6 +238,7 @@ def test_a_sweep_decides_claims_only_if_it_is_finished(released, command) -> Non
     assert status == 4 and "1 of 2 trials" in text
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("run", [OLD_EMULATION, "core_load", OLD_SWEEP, "validation"])
 def test_a_released_result_is_shown_and_stays_byte_identical(run, released, command) -> None:
     files, is_validation = read_files(released), run == "validation"
@@ -281,6 +282,7 @@ def test_a_dash_is_a_file_name_if_json_uses_standard_output(line: str, released,
     assert "writes a file named ./-" in notices
 
 
+@pytest.mark.thorough
 def test_a_result_as_baseline_is_rejected_with_commands_that_work(command):
     for name in ("before", "after"):
         command(f"simulate {SMALL} --repeats 20 --protocol push --name {name}")

@@ -272,6 +272,7 @@ def test_nothing_holds_by_unfit_runs(folder, keywords, reason, remedy):
     assert reason in verdict.reasons[0] and remedy in verdict.remedy
 
 
+@pytest.mark.thorough
 def test_no_load_holds_before_a_timer_has_fired(folder):
     expect = ["core_crossings_per_round = O(N^2)", "added_core_packets = O(N^2)"]
     keywords = {"protocols": DATA / "sync30.py", "retention": "forever", "expect": expect}

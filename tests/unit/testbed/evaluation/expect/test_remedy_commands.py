@@ -184,7 +184,7 @@ def folder(tmp_path, monkeypatch):
     Path("resync.py").write_text(RESYNC)
 
 
-@pytest.mark.ci_cases(2)
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("line", "claim", "part", "status", "ratio"), CASES.values(), ids=CASES)
 def test_the_suggested_command_gets_the_known_answer(line, claim, part, status, ratio, capfd):
     def run(command):
@@ -199,6 +199,7 @@ def test_the_suggested_command_gets_the_known_answer(line, claim, part, status, 
     assert ratio is None or verdict["measured"] == pytest.approx(ratio, rel=0.1)
 
 
+@pytest.mark.thorough
 def test_sequential_runs_decide_a_claim_on_runs_that_shared_their_faults(monkeypatch, capfd):
     monkeypatch.setattr(events, "batches", lambda *arguments, simulated: batches(*arguments))
     line = "latency --protocol ./star.py --set dead_ratio=0.25 --set concurrent=10"

@@ -26,6 +26,7 @@ def find_command(output: str, action: str) -> str:
     return output.partition(f"{action}: ")[2].splitlines()[0]
 
 
+@pytest.mark.thorough
 def test_a_load_at_its_limit_is_confirmed_for_single_runs(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
     status, output = run(
@@ -63,6 +64,7 @@ def test_sizes_that_cannot_confirm_log_n_are_announced(tmp_path):
         testbed.simulate("latency", expect="rounds_to_all = O(log N)", results=tmp_path, **settings)
 
 
+@pytest.mark.thorough
 def test_an_open_built_in_claim_names_its_validation(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
     shutil.copy(topology_aware.__file__, "mine.py")

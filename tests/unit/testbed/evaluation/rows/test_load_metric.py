@@ -89,7 +89,7 @@ def test_a_router_that_carries_more_than_the_chosen_core_is_named(
 TWO_TRIANGLES = "d1,d2 c,d3 c,d4 d3,d4 d3,a5 d3,a6 d4,a7 d4,a8"
 
 
-@pytest.mark.ci_cases(4)
+@pytest.mark.ci_cases(1)
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 @pytest.mark.parametrize(
     ("more_links", "weights", "nodes", "rival"),

@@ -124,6 +124,7 @@ SITUATIONS: list[dict[str, Any]] = [
 """Each setting counts in one of these."""
 
 
+@pytest.mark.ci_cases(5)
 @pytest.mark.long
 @pytest.mark.parametrize(
     "info",

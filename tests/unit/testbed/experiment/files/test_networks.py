@@ -455,6 +455,7 @@ def test_graphml_may_have_another_namespace(read, namespace):
     assert read("graphml", older)[0] == read("graphml", GRAPHML)[0]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("routing", ["direct", "hops"])
 def test_ip_multicast_takes_no_detour_between_regions(tmp_path, routing):
     (tmp_path / "net.csv").write_text("rtt_ms,a,b,c\na,2,100,100\nb,100,2,100\nc,100,100,2")

@@ -107,6 +107,7 @@ SCHEDULES = {
 }
 
 
+@pytest.mark.ci_cases(6)
 @pytest.mark.long
 @pytest.mark.parametrize(("code", "periods_s"), SCHEDULES.values(), ids=SCHEDULES)
 def test_only_recurring_timers_count(tmp_path: Path, code, periods_s) -> None:
@@ -154,6 +155,7 @@ def load_sends(folder: Path, far: str, period_s=0, timer: str = "", settings: st
     return experiment.load(path, settings=settings.split()).cells[0]
 
 
+@pytest.mark.ci_cases(4)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("code", "rounds"),

@@ -63,6 +63,7 @@ def load(line, *settings, top="import dataclasses, datetime, os, time", clock="t
     return experiment.load("latency", protocols=["./mine.py"], settings=["nodes=4", *settings])
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.parametrize(("top", "clock", "limit"), READERS)
 def test_a_clock_that_changes_the_actions_is_rejected(top, clock, limit):
     loaded = load(STOPS.format(clock=clock, limit=limit), top=top, clock=clock)
@@ -71,6 +72,7 @@ def test_a_clock_that_changes_the_actions_is_rejected(top, clock, limit):
         simulation.simulate(loaded, seed=1, folder=Path("results"), progress=None)
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.parametrize("name", HARMLESS)
 def test_a_clock_that_changes_no_result_is_accepted(name, monkeypatch):
     cells = load(HARMLESS[name]).cells

@@ -49,6 +49,7 @@ def test_the_runs_have_the_means_of_the_table(tmp_path: Path, experiment: str) -
     assert_means_agree(folder, "nodes", "fan_out")
 
 
+@pytest.mark.thorough
 def test_a_sweep_has_the_runs_of_each_trial(tmp_path: Path) -> None:
     line = "sweep latency --simulate --protocol push --set nodes=4 --over fan_out=1,2 --repeats 3"
     assert main([*line.split(), "--seed", "1", "--results", str(tmp_path)]) == 0

@@ -260,6 +260,7 @@ def test_the_command_in_the_list_continues_a_sweep_of_a_users_file(tmp_path, mon
         assert [(each.path, each.trials) for each in server.runs()] == [(entry.path, None)]
 
 
+@pytest.mark.thorough
 def test_a_comparison_has_the_names_the_direction_and_the_changed_code(home, tmp_path) -> None:
     mine = tmp_path / "mine.py"
     shutil.copy(registry.FOLDER / "push.py", mine)

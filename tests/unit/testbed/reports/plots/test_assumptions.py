@@ -35,7 +35,7 @@ def words(tmp_path, monkeypatch):
     return drawn
 
 
-@pytest.mark.ci_cases(4)
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("given", "applies"),
     [

@@ -238,6 +238,7 @@ def test_half_the_nodes_die_draws_means_and_half_the_group_with_loss(tmp_path) -
     assert clean[["nodes", "predicted"]].to_numpy() == approx(lines(axes, "curve")[-1])
 
 
+@pytest.mark.thorough
 def test_half_the_nodes_die_draws_the_runs_without_failures_and_states_the_claims_factor(
     tmp_path,
 ) -> None:

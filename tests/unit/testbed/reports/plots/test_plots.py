@@ -232,6 +232,7 @@ def drawn(
     return dict(zip(files, figures, strict=True))
 
 
+@pytest.mark.ci_cases(2)
 def test_plots_are_written_as_png_and_svg_and_all_text_can_be_read(
     drawn: dict[Path, Figure],
 ) -> None:
@@ -263,7 +264,7 @@ def test_each_size_keeps_its_label_in_a_column(sizes: tuple[int, ...]) -> None:
         assert legibility.faults(figure) == []
 
 
-@pytest.mark.ci_cases(8)
+@pytest.mark.ci_cases(3)
 @pytest.mark.parametrize("name", plots.names())
 def test_labels_leave_no_line_or_panel_with_the_name_of_a_protocol(
     name: str, tables: list[RunTables], simulated: dict[str, list[RunTables]]

@@ -62,6 +62,7 @@ def test_a_mean_has_its_interval_and_the_title_has_what_all_lines_share(result, 
     ]
 
 
+@pytest.mark.thorough
 def test_of_many_configurations_only_the_failures_are_listed(tmp_path, capsys):
     many = testbed.simulate(
         "latency", protocols="push", nodes=14, fan_out=[1, *range(4, 13)], repeats=8, seed=1,

@@ -130,6 +130,7 @@ def test_the_command_names_the_copy_of_the_network_and_the_seed():
     assert words[-2:] == ["--seed", str(manifest["seed"])]
 
 
+@pytest.mark.thorough
 @pytest.mark.long
 def test_a_moved_directory_repeats_its_extended_result_without_the_users_files(folder):
     for name, text in {
@@ -270,6 +271,7 @@ def test_the_command_of_a_sweep_needs_only_its_folder(folder):
     assert first == second and len(first) == 2
 
 
+@pytest.mark.thorough
 @pytest.mark.long
 def test_the_repeat_of_a_sweep_refuses_another_network(monkeypatch):
     write({"net.py": "import os" + SCRIPT.replace("=2", "=int(os.environ['SUBNETS'])")})

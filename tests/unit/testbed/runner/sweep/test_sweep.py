@@ -196,6 +196,7 @@ def emulated_as(monkeypatch: pytest.MonkeyPatch, reason: str) -> Plan:
 LATE = "rounds 80 ms late at p99, limit 50 ms"
 
 
+@pytest.mark.thorough
 def test_trials_that_disturb_each_other_are_done_again_by_fewer_workers(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -213,6 +214,7 @@ def test_a_late_trial_that_had_the_machine_for_itself_is_kept(
     assert swept(tmp_path, emulated_as(monkeypatch, LATE)).notes == []
 
 
+@pytest.mark.thorough
 def test_a_late_trial_that_a_kill_has_left_is_done_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -86,6 +86,7 @@ def test_one_and_two_processors_give_the_same_verdicts(
     assert "clock = skip" in testbed.load(two.run_dir).notes[0]
 
 
+@pytest.mark.thorough
 def test_the_first_verdict_and_its_plot_wait_for_no_other_experiment_and_survive_ctrl_c(
     tmp_path: Path, hosts: Hosts, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -26,6 +26,7 @@ def test_a_quick_validation_runs_both_experiments_on_hosts_of_one_lossy_network(
             assert cell.path_loss == pytest.approx((0, 1 - (0.8 * 0.9) ** 2))
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("settings", "stand_ins"),

@@ -100,7 +100,7 @@ def test_counts_from_before_a_full_queue_are_called_offered(
     assert [place in line for line in lines] == ([True] if place else [])
 
 
-@pytest.mark.ci_cases(1)
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("links", "is_inflated"),
     [

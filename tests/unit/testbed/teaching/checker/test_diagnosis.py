@@ -55,6 +55,7 @@ def test_the_first_finding_names_the_mistake(
     assert (first.kind if first else None) == kind, first
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.long
 @pytest.mark.parametrize("name", assignment.names())
 def test_a_model_answer_has_no_findings(tmp_path: Path, name: str) -> None:

@@ -143,6 +143,7 @@ def test_ctrl_c_loses_no_grade(tmp_path: Path) -> None:
     assert "ValueError: ran to its end" in (output / "grades.csv").read_text(encoding="utf-8")
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("name", ["INT", "TERM", "HUP"])
 def test_an_interrupted_solution_is_graded_again(tmp_path: Path, monkeypatch, name: str) -> None:
     """Ctrl-C also reaches a new process that has not yet left the terminal's session."""

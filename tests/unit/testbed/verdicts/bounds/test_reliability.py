@@ -83,7 +83,7 @@ def simulate(folder, expect, code="", **settings):
     return [each for each in result.verdicts if each.claim == "expect"]
 
 
-@pytest.mark.ci_cases(2)
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES)
 def test_each_reason_keeps_each_kind_of_claim_from_holding(tmp_path, case):
     claims = [text.format(case.metric) for text in GENEROUS_CLAIMS.values()]

@@ -83,6 +83,7 @@ def test_few_misses_are_on_a_linear_axis(tmp_path: Path) -> None:
     assert {axes.get_yscale() for axes in result.plot(y="residue", hue="subnet").axes} == {"linear"}
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("experiment", "settings"),
     [("latency", {"dead_ratio": 0.25}), ("third_approach", {"loss_ratio": 0.3})],

@@ -52,6 +52,7 @@ def test_a_users_axes_still_take_one_metric_each(mixed: testbed.Result) -> None:
     assert "only until" in axes.get_ylabel().replace("\n", " ")
 
 
+@pytest.mark.thorough
 def test_times_to_different_percentages_do_not_share_an_axis(tmp_path: Path) -> None:
     results = []
     for share in (0.5, 0.9):

@@ -139,7 +139,7 @@ def test_a_result_without_a_series_per_router_says_why(tmp_path) -> None:
         testbed.load(older).plot(x="time", hue="router")
 
 
-@pytest.mark.ci_cases(4)
+@pytest.mark.ci_cases(2)
 @pytest.mark.parametrize(
     ("faults", "shades"),
     [
