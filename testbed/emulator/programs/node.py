@@ -492,7 +492,7 @@ class HostProgram:
     ) -> Iterator[ProgramEvent]:
         self._log.keep(source, data)
         self.in_block = pseudo_terminal.is_block(data, self._latest_bytes)
-        self._latest_bytes = len(data)
+        self._latest_bytes = len(data) or self._latest_bytes
         if self._check_output_flood(len(lines), len(data), now_ns):
             return
         for line in lines:

@@ -104,7 +104,9 @@ def is_echo(data: bytes, command: bytes) -> bool:
 def is_block(data: bytes, bytes_before: int = 0) -> bool:
     """Returns whether a piece of output looks like a full buffer. C and Go fill theirs to the last
     byte. Others write whole lines, but have 4 kB or more. A few long lines may be one log
-    record, so they count only if the piece before them, of `bytes_before`, was as large."""
+    record, so they do not count after a smaller piece. `bytes_before` is the size of the previous
+    piece, or 0 for a program's first output."""
     lines = data.count(b"\n")
-    is_large = len(data) >= 3900 and (lines >= 20 or bytes_before >= 3900)
+    follows_small_piece = 0 < bytes_before < 3900
+    is_large = len(data) >= 3900 and (lines >= 20 or not follows_small_piece)
     return lines >= 4 and (len(data) % 512 == 0 or is_large)

@@ -20,6 +20,7 @@ from testbed.reports.terminal import text_tables
 from tests import packages
 from tests.lateness import Late, assert_healthy
 from tests.network.programs.test_programs import EXPERIMENT, play, short_idle_times  # noqa: F401
+from tests.tiers import further
 
 pytestmark = [
     pytest.mark.long,
@@ -183,11 +184,13 @@ def test_a_long_report_with_each_delivery_is_no_buffer(tmp_path: Path) -> None:
     assert_healthy(play(tmp_path, flood(tmp_path, changes), repeats=1))
 
 
-def test_a_buffer_of_long_lines_is_rejected(tmp_path):
+@pytest.mark.parametrize("is_logging", ["seen", further("True")], ids=["first", "later"])
+def test_a_buffer_of_long_lines_is_rejected(tmp_path, is_logging):
+    log = rf'{is_logging} and not out.write(b"." * 300 + b"\n")'
     changes = {
         BIND: f"{BIND}; out = open(1, 'wb', 4096)",
         PRINT: r'out.write(f"got {id}\n".encode())',
-        "[], [])[0]": r'[], [], 0.02)[0] or not out.write(b"." * 300 + b"\n") or []',
+        "[], [])[0]": f"[], [], 0.02)[0] or {log} or []",
     }
     with pytest.raises(errors.TestbedError, match="prints its deliveries in blocks"):
         play(tmp_path, flood(tmp_path, changes), repeats=2)

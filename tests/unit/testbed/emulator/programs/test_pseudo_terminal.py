@@ -25,3 +25,8 @@ def test_a_payload_or_a_few_lines_are_no_full_buffer() -> None:
     assert pseudo_terminal.is_block((b"all is well\n" * 100)[:1024])
     assert not any(map(pseudo_terminal.is_block, (b"", b"x" * 8191 + b"\n", b"all is well\n" * 30)))
     assert not pseudo_terminal.is_block((b"x" * 999 + b"\n") * 4, bytes_before=80)
+
+
+def test_long_lines_are_a_full_buffer_at_the_start_and_after_another() -> None:
+    lines = (b"x" * 999 + b"\n") * 4
+    assert pseudo_terminal.is_block(lines) and pseudo_terminal.is_block(lines, len(lines))
