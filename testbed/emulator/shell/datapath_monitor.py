@@ -9,6 +9,7 @@ drops. It also stops a script whose settings in the database have no effect.
 import errno
 import os
 import re
+import shutil
 import socket
 import subprocess
 import threading
@@ -58,6 +59,8 @@ class DatapathMonitor:
     def start(self, abort: Callable[[str], None]) -> None:
         """Starts the checks. `abort` gets the messages about settings without effect."""
         self._abort = abort
+        # The script's stand-in for this command would ask for another check after each query.
+        self._vsctl = str(shutil.which("ovs-vsctl"))
         _open_send_socket()
         os.register_at_fork(after_in_child=lambda: setattr(self, "_lock", threading.RLock()))
         threading.Thread(target=self._run, name="datapath", daemon=True).start()
@@ -123,9 +126,9 @@ class DatapathMonitor:
             return
         self._database_bytes = size
         for query, message in _INEFFECTIVE.items():
-            for name in _query_database(query):
+            for name in _query_database(self._vsctl, query):
                 self._report_once(self._abort, message.format(name))
-        for name in _query_database(_TUNNELS):
+        for name in _query_database(self._vsctl, _TUNNELS):
             self._report_once(
                 scripts.warn,
                 f"{name}: in userspace, a tunnel carries nothing unless the route to its remote_ip "
@@ -138,8 +141,8 @@ class DatapathMonitor:
             report(message)
 
 
-def _query_database(query: str) -> list[str]:
-    command = f"ovs-vsctl --timeout=5 --bare --columns={query}".split()
+def _query_database(vsctl: str, query: str) -> list[str]:
+    command = [vsctl, *f"--timeout=5 --bare --columns={query}".split()]
     found = subprocess.run(command, capture_output=True, text=True, check=False)
     return sorted(found.stdout.split())
 

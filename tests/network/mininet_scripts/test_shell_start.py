@@ -6,6 +6,7 @@ import errno
 import gc
 import multiprocessing
 import os
+import select
 import signal
 import subprocess
 import sys
@@ -95,6 +96,26 @@ def test_the_pipes_of_an_abandoned_child_are_closed() -> None:
         assert pipe in list_open_files()
         net["h1"].cmd("true")
         assert pipe not in list_open_files()
+
+
+def test_a_signal_handler_can_wait_for_the_end_of_a_pipe_while_a_shell_starts(monkeypatch) -> None:
+    reader, writer = os.pipe()
+    readable, is_handling = [], threading.Event()
+
+    def wait_for_end(*_) -> None:
+        os.close(writer)
+        is_handling.set()
+        readable.extend(select.select([reader], [], [], 30)[0])
+
+    def interrupt() -> None:
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+        assert is_handling.wait(60)
+
+    signal.signal(signal.SIGUSR1, wait_for_end)
+    with single() as net:
+        monkeypatch.setattr(shell_start, "mount_sys", interrupt)
+        net["h1"].cmd("true")
+        assert readable == [reader]
 
 
 def test_the_collector_stays_off_while_any_thread_starts_a_shell(monkeypatch) -> None:
