@@ -69,7 +69,7 @@ class Detours:
         """Changes the routes so that they go around the `avoided` links. `down` has all links that
         are down now. Call this after links went down or up, or when the routes should avoid other
         links."""
-        if (down, avoided) == (self._down, self._avoided):  # spares the import of networkx
+        if (down, avoided) == (self._down, self._avoided):
             return
         # A link that comes up restores its usual routes.
         ends = {router for router, _ in self._list_directions(self._down - down)}
@@ -94,10 +94,11 @@ class Detours:
             self._channel(self._graph.numbers[router]).ask(requests)
 
     def _install_routes(self) -> None:
-        table, broken = self._table(self._avoided), self._list_directions(self._down)
+        broken = self._list_directions(self._down)
         requests = defaultdict(list)
         for (router, node), installed in self._installed.items():
-            hops = table[node]
+            # Only prepared routes need the table. Computing it during a fault would delay that.
+            hops = self._table(self._avoided)[node]
             hop = NO_ROUTE if (router, hops[router]) in broken else hops[router]
             if hop != installed:
                 self._installed[router, node] = hop
