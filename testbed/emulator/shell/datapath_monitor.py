@@ -59,7 +59,8 @@ class DatapathMonitor:
     def start(self, abort: Callable[[str], None]) -> None:
         """Starts the checks. `abort` gets the messages about settings without effect."""
         self._abort = abort
-        # The script's stand-in for this command would ask for another check after each query.
+        # Look it up before the script's stand-in is on the PATH. That one would ask for another
+        # check after each query.
         self._vsctl = str(shutil.which("ovs-vsctl"))
         _open_send_socket()
         os.register_at_fork(after_in_child=lambda: setattr(self, "_lock", threading.RLock()))
