@@ -76,7 +76,7 @@ def test_a_protocol_keeps_its_promises(name: str, schedule: Schedule) -> None:
     assert promises.broken_promises(registry.load(name), schedule) == []
 
 
-@pytest.mark.ci_cases(5)
+@pytest.mark.ci_cases(3)
 @pytest.mark.parametrize("examples", [8, pytest.param(25, marks=pytest.mark.thorough)])
 @pytest.mark.parametrize(("name", "values"), VARIANTS, ids=str)
 def test_a_protocol_keeps_its_remaining_promises_under_other_options(

@@ -69,6 +69,16 @@ def test_only_the_first_cases_of_a_function_run_in_ci(pytester, monkeypatch, arg
     assert " ".join(each.nodeid[-2] for each in reports) == passed
 
 
+def test_a_thorough_case_takes_no_place_in_ci(pytester, monkeypatch):
+    monkeypatch.setattr(packages, "allowed", packages.allowed)
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    head = "import pytest\nfrom tests.tiers import further\n@pytest.mark.ci_cases(1)\n"
+    marks = "@pytest.mark.parametrize('case', [further('a'), 'b', 'c'])"
+    pytester.makepyfile(test_it=f"{head}{marks}\ndef test_it(case): pass")
+    reports = pytester.inline_run("-p", "tests.tiers", "-Wignore", "--tier=short").listoutcomes()[0]
+    assert [each.nodeid[-2] for each in reports] == ["b"]
+
+
 def test_the_short_tier_imports_only_long_files_with_a_short_test(pytester, monkeypatch) -> None:
     monkeypatch.setattr(packages, "allowed", packages.allowed)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")

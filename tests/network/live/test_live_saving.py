@@ -311,7 +311,6 @@ def stall(gossip: testbed.Gossip, monkeypatch, method: str, times: int) -> None:
     monkeypatch.setattr(gossip._state.controller.monitor, method, stalled)
 
 
-@pytest.mark.thorough
 def test_late_rumors_and_counts_are_repeated(start_network, monkeypatch) -> None:
     gossip = start_network("two_subnets", nodes=6).start_gossip("push", round_s=0.3)
     stall(gossip, monkeypatch, "start", 1)

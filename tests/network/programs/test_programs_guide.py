@@ -22,7 +22,6 @@ COMMANDS = re.findall(r"^    testbed (.*?)(?: +#.*)?$", PAGE, re.M)
 SLOW = pytest.mark.places  # Consul comes from conda-forge, and its run takes half a minute
 
 
-@pytest.mark.ci_cases(2)
 @pytest.mark.parametrize(
     "command", [pytest.param(each, marks=[SLOW] * ("safe.toml" in each)) for each in COMMANDS]
 )

@@ -69,7 +69,6 @@ def test_a_run_survives_its_connection_and_the_command_that_asked_for_it(
     assert not list(jobs.iterdir()), "what has arrived is removed there"
 
 
-@pytest.mark.thorough
 def test_a_run_that_is_stopped_ends_the_command_that_waits_for_it(
     sshd: Path, tmp_path: Path
 ) -> None:

@@ -49,7 +49,7 @@ def targets(tables: RunTables, kinds: list[int]) -> dict[tuple[int, int], list[i
     return {key: list(peers) for key, peers in groups}  # type: ignore[misc]
 
 
-@pytest.mark.ci_cases(13)
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     "protocol", [name if name in IN_A_TIER else further(name) for name in registry.names()]
 )

@@ -31,7 +31,6 @@ MACOS = "from tests.other_systems import imitate_macos; imitate_macos()"
 WINDOWS = "from tests.other_systems import imitate_windows; imitate_windows()"
 
 
-@pytest.mark.thorough
 def test_a_mac_simulates_and_plots(tmp_path: Path) -> None:
     words = "simulate latency --protocol push --set nodes=8,16 --set repeats=3 --seed 1"
     done = on(MACOS, tmp_path, COMMAND, *words.split())

@@ -50,7 +50,6 @@ def agrees(stated: list[float], note: str, point: dict[Any, Any]) -> bool:
     return [point["mean"], point["low"], point["high"]] == pytest.approx(stated, nan_ok=True)
 
 
-@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("name", [each if each in SAMPLE else further(each) for each in names()])
 def test_the_plot_of_a_built_in_experiment_agrees_with_its_table(name: str, tmp_path: Path) -> None:
     smallest = min(cell.nodes for cell in load(name, variant="quick").cells)

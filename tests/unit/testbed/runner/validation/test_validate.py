@@ -258,7 +258,6 @@ def test_only_small_streams_run_side_by_side() -> None:
     assert {step.name for step in plan.steps if step.light} == {"slow_link", "interior_node_dies"}
 
 
-@pytest.mark.thorough
 @pytest.mark.long
 @pytest.mark.usefixtures("no_plots")
 def test_an_experiment_that_was_late_beside_others_runs_again_alone(
