@@ -15,7 +15,8 @@ exact. Each case also has an upper and a lower bound that are wrong by 10%.
 
 A case with `repeats = 1` may fail, because one run cannot show the variance between runs.
 
-`--kind samples` uses 4 to 18 hosts, and timers of 30 to 300 rounds.
+`--kind samples` uses 4 to 18 hosts. Its cases have dead hosts, timers of 30 to 300 rounds, or
+bounds on fractions of the runs or hosts.
 
 `--engine real` needs an idle machine. It allows an error of 1%, because counters are read slightly
 before or after the ends of a run. In real time, the count for a stream or a failure detector also
