@@ -359,9 +359,17 @@ def test_runs_that_depend_on_each_other_are_named(start_network) -> None:
         spread.wait(30)
     gossip.measure_spread(2)
     assert [*save(gossip).runs["reasons"].str.contains("shared")] == [True, True, False, False]
+
+
+@pytest.mark.thorough
+def test_runs_with_the_same_seed_are_named(start_network) -> None:
+    net = start_network("two_subnets", nodes=4)
     gossip = net.start_gossip("push", round_s=ROUND_S, seed=1)
     gossip.multicast().wait(30)
-    with pytest.warns(Notice, match="1 of 5 runs had the same seed"):
+    save(gossip)
+    gossip = net.start_gossip("push", round_s=ROUND_S, seed=1)
+    gossip.multicast().wait(30)
+    with pytest.warns(Notice, match="1 of 2 runs had the same seed"):
         save(gossip)
 
 
