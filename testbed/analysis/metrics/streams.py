@@ -22,9 +22,9 @@ from testbed.records.tables import RunTables
     kind="delivery_share",
 )
 def delivery_ratio(tables: RunTables) -> pd.Series[float]:
-    """Fraction of a stream's multicasts that the correct nodes received.
+    """Fraction of a stream's multicasts that the correct nodes other than the source received.
 
-    The sender of a multicast is left out. Multicasts that a dead source never sent do not count.
+    Multicasts that a dead source never sent do not count.
     """
     due = streams.count_due_receivers(tables).groupby("run")["hosts"].sum()
     came = (
