@@ -254,7 +254,7 @@ def show(console: Terminal, tables: Sequence[LoadTable], *, details: bool) -> No
         if isinstance(part, str):
             console.say(part, indent=verdict_lines.INDENT)
             continue
-        lines = table_layout.lay_out(part, console.width, {}).lines
+        lines = table_layout.lay_out(part, console.width, console.signs).lines
         console.unbroken("\n".join(["", *lines, ""]))
         console.say("\n".join([*part.notes, ""]), indent=effects_table.INDENT)
 

@@ -48,7 +48,6 @@ MAX_CELLS = 40
 _LONGEST_BASELINE = 8
 """A longer name would widen each column of factors, so it stands below the table."""
 INDENT = table_footnotes.INDENT
-_ASCII = str.maketrans({"×": "x", "±": "+-", **table_footnotes.MARKS})
 
 
 @dataclass(frozen=True)
@@ -67,15 +66,14 @@ def show(
 ) -> None:
     """Prints the table with the sentences above and below it. `details` adds the caveats on
     figures that are not shown."""
-    signs = _ASCII if console.options.ascii_only else {}
     opening = list_opening_lines(answer)
     for at, text in enumerate(opening):
-        console.say(text.translate(signs), style="" if at else "bold", indent=INDENT if at else 0)
+        console.say(text, style="" if at else "bold", indent=INDENT if at else 0)
     for table in answer.tables:
-        lines, texts = _fit_to_width(table, max_cells, console.width, signs)
+        lines, texts = _fit_to_width(table, max_cells, console.width, console.signs)
         console.unbroken("\n".join(["", *lines, ""] if opening or table.kind else [*lines, ""]))
         notes = [*texts.notes, *texts.details] if details else texts.notes
-        console.say("\n".join(notes).translate(signs), indent=INDENT)
+        console.say("\n".join(notes), indent=INDENT)
     if answer.tables:
         for line in make_sentences(select_texts(answer.footnotes, Place.LINE, Place.DETAILS)):
             console.say(line, indent=INDENT)
@@ -85,11 +83,10 @@ def show_bare(console: Terminal, answer: Answer) -> None:
     """Prints only the tables and their captions, or the whole answer if it has no table."""
     if not answer.tables:
         show(console, answer)
-    signs = _ASCII if console.options.ascii_only else {}
     for table in answer.tables:
-        lines, texts = _fit_to_width(table, MAX_CELLS, console.width, signs)
+        lines, texts = _fit_to_width(table, MAX_CELLS, console.width, console.signs)
         console.unbroken("\n".join([*lines, ""]))
-        console.say("".join(texts.notes[:1]).translate(signs), indent=INDENT)
+        console.say("".join(texts.notes[:1]), indent=INDENT)
 
 
 def list_opening_lines(answer: Answer) -> list[str]:
@@ -99,7 +96,10 @@ def list_opening_lines(answer: Answer) -> list[str]:
     if answer.tables:
         return [*make_sentences(select_texts(answer.statements, Place.LINE)), *answer.advice]
     lines = make_sentences(select_texts(answer.statements, Place.LINE, Place.DETAILS))
-    lines[-1:] = filter(None, [" ".join([*lines[-1:], answer.caption]).strip()])
+    if len(answer.single_cells) > 1:  # the caption covers all kinds of run, not only the last
+        lines.append(answer.caption)
+    else:
+        lines[-1:] = filter(None, [" ".join([*lines[-1:], answer.caption]).strip()])
     lines += make_sentences(select_texts(answer.caveats, Place.LINE, Place.DETAILS))
     for row in (table.grid.cells[0].row for table in answer.single_cells):
         lines += bound_columns.describe_means(row)

@@ -17,8 +17,8 @@ from testbed.summary.notes import (
 
 INDENT = len("( ) ")
 """The width of the marks below a table, and the indent of each wrapped line there."""
-MARKS = {"†": "^", "‡": "#", "§": "$", "¶": "@"}
-"""In the printers' order, each with its substitute in ASCII. The star is for partial costs."""
+MARKS = ("†", "‡", "§", "¶")
+"""In the printers' order. The star is for partial costs."""
 
 
 class Annotated(NamedTuple):

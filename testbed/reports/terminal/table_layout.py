@@ -63,8 +63,8 @@ def show_columns(
     """Prints a table with one line of heads. The first `keys` columns identify the rows, so each
     block repeats them. `styles` maps words of the last column to colours."""
     headings = [Heading("", [column]) for column in columns[keys:]]
-    layout = lay_out(Texts(columns[:keys], headings, notes=()), console.width, signs={})
-    text = Text("\n".join(layout.lines))
+    layout = lay_out(Texts(columns[:keys], headings, notes=()), console.width, console.signs)
+    text = Text(console.make_printable("\n".join(layout.lines)))
     for word, style in (styles or {}).items():
         text.highlight_regex(f"(?m)(?<= ){word}$", style)
     console.line()

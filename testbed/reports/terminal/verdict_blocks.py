@@ -32,7 +32,6 @@ from testbed.verdicts.verdict import REFUTED, Verdict
 _STYLES = {"refuted": "red", "open": "yellow", "holds": "green"}
 _MIN_TEXT_WIDTH = 32
 """If fewer characters fit after a verdict, its text continues at the left margin."""
-_ASCII = str.maketrans({"×": "x", "±": "+-"})
 
 
 class Block(NamedTuple):
@@ -92,7 +91,6 @@ def show(
 ) -> None:
     """Prints a block for each claim. A command stays in one line, so that it can be copied.
     `details` lists every configuration."""
-    signs = _ASCII if console.options.ascii_only else {}
     for block in make_blocks(
         answer, None if details else threshold_lines.MAX_LINES, details=details
     ):
@@ -101,7 +99,7 @@ def show(
         for label, line in zip(labels, block.lines, strict=True):
             start = f"  {label}  {line.word:<{len(REFUTED)}}  "
             indent = len(start) if len(start) + _MIN_TEXT_WIDTH <= console.width else 4
-            text = start + line.text.translate(signs)
+            text = start + line.text.translate(console.signs)
             console.say(text, style=_STYLES.get(line.word, ""), indent=indent)
         for note in block.notes:
             console.say(note, indent=4)

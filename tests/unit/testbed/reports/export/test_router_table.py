@@ -211,3 +211,14 @@ def test_a_sentence_names_no_metric_that_the_user_did_not_choose(simulate, capsy
     screen = " ".join(capsys.readouterr().out.split())
     assert "added_core_packets" not in screen and "The mean load was" in screen
     assert "packets per round summed over all routers" in screen
+
+
+@pytest.mark.parametrize("by", [[], ["--by", "level"]])
+def test_a_terminal_without_utf_8_gets_substitutes(tmp_path, monkeypatch, by):
+    folder = tmp_path / "größe"
+    result = testbed.simulate("core_load", nodes=8, seed=1, plots=False, results=folder)
+    with open(tmp_path / "screen", "w", encoding="ascii") as screen:
+        monkeypatch.setattr("sys.stdout", screen)
+        assert main(["show", str(result.run_dir), *by]) == 0
+    text = (tmp_path / "screen").read_text()
+    assert "+-" in text and (by or "gr??e" in text)

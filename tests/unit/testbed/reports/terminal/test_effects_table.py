@@ -112,6 +112,14 @@ def test_a_single_cell_is_one_sentence_with_a_caption() -> None:
     assert caption in notebook.sweep(answer.headline, rows, [], [])
 
 
+def test_the_caption_of_two_kinds_of_run_is_a_paragraph_of_its_own():
+    spread = measured("push", "emulated") | {"live": True}
+    load = spread | {"sources": "all"}
+    load["core_packets_per_round"] = {"mean": 9, "low": 8, "high": 10}
+    lines = effects_table.list_opening_lines(assembly.make_answer([spread, load]))
+    assert [line.startswith("Means of 9 runs") for line in lines if "Means of" in line] == [True]
+
+
 @pytest.mark.parametrize(
     ("first", "second", "caption"),
     [
