@@ -158,10 +158,8 @@ def validate(
     `testbed remote add`. The other arguments are those of `run`. For the durations, see
     docs/reference/performance.md.
     """
-    from testbed.api import result_reader
-
     machine.refuse_windows()
-    from testbed.api import call_arguments
+    from testbed.api import call_arguments, result_reader
     from testbed.api.call_arguments import (
         Arguments,
         check_choice,
@@ -246,9 +244,8 @@ def sweep(
     the call resumes an interrupted sweep; with `resume=True`, it fails if there is none to resume.
     The other arguments are those of `run` and `validate`.
     """
-    from testbed.api import result_reader
-
     machine.refuse_windows()
+    from testbed.api import result_reader
     from testbed.api.call_arguments import (
         Arguments,
         check_flag,
@@ -300,9 +297,8 @@ def load(run: str | Path = "latest", *, results: str | Path = "results") -> Any:
     "validation" selects the newest validation, and "latest" selects the newest run. If the run was
     interrupted, its finished cells are loaded. No code stored with the run is executed.
     """
-    from testbed.api import result_reader
-
     machine.refuse_windows()
+    from testbed.api import result_reader
     from testbed.api.call_arguments import check_name_or_path, check_path, reword_errors
     from testbed.records import named_result
     from testbed.runner.finish import complete_interrupted
