@@ -387,7 +387,8 @@ class TimePlot(drawing.Plot):
         frames = []
         for (name, cell), curve in self.curves.items():
             columns = {setting: cell.settings.get(setting) for setting in settings}
-            frames.append(pd.DataFrame(columns | {"metric": name}, curve.index).join(curve))
+            names = pd.DataFrame(columns | {"metric": name}, curve.index)
+            frames.append(names.join(curve, suffixes=("_setting", "")))  # for `duration_s`
         return pd.concat(frames, ignore_index=True)
 
     def _make_footnote(self, note: str) -> str:

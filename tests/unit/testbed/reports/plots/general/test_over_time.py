@@ -128,6 +128,16 @@ def test_the_default_plot_is_omitted_only_for_lack_of_data(outage, tmp_path, mon
     assert load_over_time.draw([void]) is None
 
 
+def test_runs_of_unequal_length_keep_both_durations(tmp_path):
+    settings = {"protocols": ["swim", "cassandra"], "loss_ratio": 0, "repeats": 2, "seed": 1}
+    result = testbed.simulate(
+        "failure_detection", variant="quick", plots=False, results=tmp_path, **settings
+    )
+    table = plotted_values.read_table(load_over_time.draw([result.tables]))
+    assert table["duration_s_setting"].nunique() == 2
+    assert table["duration_s"].max() < table["duration_s_setting"].min()
+
+
 def test_a_result_without_a_series_per_router_says_why(tmp_path) -> None:
     large = simulate(tmp_path, STREAM, topology="hierarchy", branches="6x6", nodes=36, repeats=1)
     assert large.tables.router_timeline.empty and len(large.timeline)
