@@ -93,7 +93,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     entries, notes = [], []
     for curve, points in zip(curves, means, strict=True):
         style, times = styles[curve.row["protocol"], curve.name], curve.ms / unit_ms
-        (line,) = axes.plot(times, points["share"], style.line, color=style.colour)
+        (line,) = axes.plot(times, points["share"], ls=style.line, color=style.colour)
         line.set(lw=theme.scale_mark(1.6), ms=theme.scale_mark(4.5), mew=theme.scale_mark(1))
         if sum(other.line == style.line for other in styles.values()) > 1:  # to differ in grey
             line.set(marker=style.marker, markevery=0.15, mfc="white")

@@ -57,7 +57,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     labels = row_settings.name_variants(arms)
     for place, (arm, curves) in enumerate(pairs):
         style, share = theme.nth_style(place), compute_infected_share(curves, times)
-        (drawn,) = axes.plot(times, np.median(share, axis=0), style.line, color=style.colour)
+        (drawn,) = axes.plot(times, np.median(share, axis=0), ls=style.line, color=style.colour)
         low, high = np.quantile(share, BAND, axis=0)
         axes.fill_between(times, low, high, color=style.colour, alpha=0.18, linewidth=0)
         runs = arm.valid_runs[arm.valid_runs["nodes"] == nodes]

@@ -99,7 +99,7 @@ def draw(
         (artist,) = axes.plot(
             line.x,
             line.y,
-            style.line if named else "-",
+            ls=style.line if named else "-",
             color=colour,
             marker=style.marker if named and markers else "",
             mfc=theme.choose_marker_fill(line.evidence, style),

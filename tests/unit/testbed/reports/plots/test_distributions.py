@@ -75,3 +75,10 @@ def test_times_without_the_delay_of_rates_are_called_lower_bounds(name, tmp_path
     text = " ".join(" ".join(each.get_text().split()) for each in figure.findobj(Text))
     assert "Times are lower bounds" in text
     assert not re.search("cut short|Arrows|runs reach", text)
+
+
+def test_eight_variants_of_a_protocol_each_get_a_curve(tmp_path):
+    settings = {"protocols": ["push"], "nodes": 12, "fan_out": [*range(1, 9)], "repeats": 2}
+    result = testbed.simulate("latency", seed=1, plots=False, results=tmp_path, **settings)
+    lines = result.plot("arrival_times").axes[0].lines
+    assert len({line.get_color() for line in lines if len(line.get_xdata()) > 2}) == 8
