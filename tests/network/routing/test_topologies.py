@@ -228,7 +228,7 @@ def test_stock_mininet_uses_the_names_and_addresses_of_the_graph() -> None:
         ("two_subnets,hosts=many", "hosts = 'many': give a whole number"),
         ("two_subnets,hosts=0", "hosts = 0: give a whole number"),
         ("two_subnets,hostz=8", "no parameter 'hostz'; did you mean hosts?"),
-        ("two_subnets" + ",1" * 99, "99 values for "),
+        ("two_subnets" + ",1" * 18, "18 values for 17 parameters"),
         ("two_subnets,loss_ratio=0.1", "h1: loss or delay cannot be set on the links of stock"),
         (
             "two_subnets,link_loss_ratio=0.1",
