@@ -99,8 +99,7 @@ def show(
         for label, line in zip(labels, block.lines, strict=True):
             start = f"  {label}  {line.word:<{len(REFUTED)}}  "
             indent = len(start) if len(start) + _MIN_TEXT_WIDTH <= console.width else 4
-            text = start + line.text.translate(console.signs)
-            console.say(text, style=_STYLES.get(line.word, ""), indent=indent)
+            console.say(start + line.text, style=_STYLES.get(line.word, ""), indent=indent)
         for note in block.notes:
             console.say(note, indent=4)
         for remedy in block.remedies:
