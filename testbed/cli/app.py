@@ -6,6 +6,7 @@ With --json, standard output contains one JSON document and nothing else; messag
 to standard error.
 """
 
+import io
 import sys
 import warnings
 from collections.abc import Sequence
@@ -113,6 +114,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     from testbed.emulator.lab.init_process import complete_environment
 
     complete_environment()
+    if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.encoding.lower() != "utf-8":
+        sys.stdout.reconfigure(errors="replace")  # users' names may have any character
     argument_list = None if arguments is None else list(arguments)
     command_line = sys.argv[1:] if argument_list is None else argument_list
     with warnings.catch_warnings(), sudo_command.running_command(command_line):

@@ -7,7 +7,9 @@ from rich.text import Text
 
 from testbed.spelling import wrap_lines
 
-_ASCII = str.maketrans({"×": "x", "±": "+-", "†": "^", "‡": "#", "§": "$", "¶": "@"})
+_ASCII = str.maketrans(
+    {"×": "x", "±": "+-", "†": "^", "‡": "#", "§": "$", "¶": "@", "“": '"', "”": '"'}
+)
 
 
 class Terminal(Console):
@@ -22,7 +24,7 @@ class Terminal(Console):
         return _ASCII if self.options.ascii_only else {}
 
     def make_printable(self, text: str) -> str:
-        """Returns the text with `?` for each character that the terminal's encoding lacks."""
+        """Without UTF-8, replaces our signs with ASCII, and other missing characters with `?`."""
         if not self.options.ascii_only:  # UTF-8, which also passes the raw bytes of file names
             return text
         return text.translate(_ASCII).encode(self.encoding, "replace").decode(self.encoding)

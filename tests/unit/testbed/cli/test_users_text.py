@@ -90,3 +90,13 @@ def test_names_stay_text(text: str, tmp_path: Path, monkeypatch, capfd) -> None:
     graph = catalog.build("two_subnets")
     with pytest.raises(GraphError, match=re.escape(repr(text))):
         replace(graph, hosts=(replace(graph.hosts[0], name=text), *graph.hosts[1:]))
+
+
+def test_a_name_that_the_terminal_cannot_show_does_not_stop_a_command(tmp_path, monkeypatch):
+    results = ["--results", str(tmp_path)]
+    settings = ["--protocol", "push", "--set", "nodes=8", "--repeats", "2", "--no-plots"]
+    assert main(["simulate", "latency", *settings, *results]) == 0
+    with open(tmp_path / "screen", "w", encoding="latin-1") as screen:
+        monkeypatch.setattr("sys.stdout", screen)
+        assert main(["report", "latency", "--output", str(tmp_path / "Łódź.csv"), *results]) == 0
+    assert "?ód?.csv" in (tmp_path / "screen").read_text("latin-1")
