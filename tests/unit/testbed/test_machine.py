@@ -55,19 +55,19 @@ def test_a_mac_is_told_that_hosts_need_linux(tmp_path: Path, words: str, status:
     assert "Traceback" not in said and "apt-get" not in said
 
 
-@pytest.mark.ci_cases(1)
+@pytest.mark.ci_cases(2)
 @pytest.mark.parametrize(
     "code",
     [
         COMMAND,
-        "import testbed; testbed.simulate('latency')",
         "import testbed; testbed.load()",
+        "import testbed; testbed.simulate('latency')",
         "import testbed; testbed.validate()",
         "import testbed; testbed.sweep('latency', over={'fan_out': [1, 2]})",
         "from testbed import Network",
         f"import runpy; runpy.run_path({str(ROOT / 'topologies/star.py')!r}, run_name='__main__')",
     ],
-    ids=["command", "simulate", "load", "validate", "sweep", "Network", "script"],
+    ids=["command", "load", "simulate", "validate", "sweep", "Network", "script"],
 )
 def test_windows_gets_one_line(tmp_path: Path, code: str) -> None:
     done = on(WINDOWS, tmp_path, code)

@@ -174,7 +174,7 @@ SETTINGS: list[dict[str, Any]] = [
 ]
 
 
-@pytest.mark.ci_cases(8)
+@pytest.mark.ci_cases(4)
 @pytest.mark.long
 @pytest.mark.parametrize(
     "setting",
