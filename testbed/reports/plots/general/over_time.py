@@ -388,7 +388,8 @@ class TimePlot(drawing.Plot):
         for (name, cell), curve in self.curves.items():
             columns = {setting: cell.settings.get(setting) for setting in settings}
             names = pd.DataFrame(columns | {"metric": name}, curve.index)
-            frames.append(names.join(curve, suffixes=("_setting", "")))  # for `duration_s`
+            # `duration_s` is both a setting and a column of the curve.
+            frames.append(names.join(curve, suffixes=("_setting", "")))
         return pd.concat(frames, ignore_index=True)
 
     def _make_footnote(self, note: str) -> str:
