@@ -90,7 +90,8 @@ def assert_is_loaded_completely(result):
 
 def test_all_releases_have_an_archive():
     assert sum(version.startswith("0.1.0-") for version in VERSIONS) == 7
-    assert {f"0.{minor}.0" for minor in range(2, 10)} | {"1.0.0", "2.0.0", *SHORT} <= {*VERSIONS}
+    early = {f"0.{minor}.0" for minor in range(2, 10)}
+    assert {*early, "1.0.0", "2.0.0", "2.1.0", *SHORT} <= {*VERSIONS}
 
 
 @pytest.mark.parametrize(
