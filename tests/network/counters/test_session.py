@@ -338,7 +338,7 @@ def test_an_error_that_is_read_late_voids_its_own_run_and_not_the_next(tmp_path:
     assert [*report.void_runs] == [1] and "RuntimeError" in report.void_runs[1].text
 
 
-def test_busy_agents_get_twice_the_time_to_prepare_a_run(tmp_path, monkeypatch):
+def test_busy_agents_get_more_time_to_prepare_a_run(tmp_path, monkeypatch):
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         monkeypatch.setattr(session.fleet, "compute_start_lead_s", lambda nodes, runs: 100.0 * runs)
 
