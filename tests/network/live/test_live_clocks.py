@@ -109,6 +109,19 @@ def test_a_seed_gives_identical_tables_and_copies_count_once(start_network, tmp_
     assert len(save(measure("topology_aware"), "one").runs) == 10
 
 
+@pytest.mark.thorough
+def test_real_time_runs_with_the_same_seed_are_named(start_network, tmp_path) -> None:
+    def measure():
+        gossip = net.start_gossip("push", round_s=0.1, seed=1)
+        gossip.multicast().wait(30)
+        gossip.save("mine", claims=[], results=tmp_path, plots=False)
+
+    net = start_network("two_subnets", nodes=4)
+    measure()
+    with pytest.warns(Notice, match="1 of 2 runs had the same seed"):
+        measure()
+
+
 @pytest.mark.filterwarnings("ignore:.*same seed")
 @pytest.mark.parametrize("clock", ["skip", pytest.param("real", marks=pytest.mark.thorough)])
 def test_further_rounds_of_a_copy_are_saved(start_network, tmp_path, clock) -> None:

@@ -362,18 +362,6 @@ def test_runs_that_depend_on_each_other_are_named(start_network) -> None:
 
 
 @pytest.mark.thorough
-def test_runs_with_the_same_seed_are_named(start_network) -> None:
-    net = start_network("two_subnets", nodes=4)
-    gossip = net.start_gossip("push", round_s=ROUND_S, seed=1)
-    gossip.multicast().wait(30)
-    save(gossip)
-    gossip = net.start_gossip("push", round_s=ROUND_S, seed=1)
-    gossip.multicast().wait(30)
-    with pytest.warns(Notice, match="1 of 2 runs had the same seed"):
-        save(gossip)
-
-
-@pytest.mark.thorough
 @pytest.mark.parametrize(("payload_bytes", "void"), [(64, False), (4000, True)])
 def test_simultaneous_rumors_are_void_if_they_are_large(start_network, payload_bytes, void) -> None:
     net = start_network("two_subnets", nodes=4)
