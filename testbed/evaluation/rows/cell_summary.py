@@ -17,7 +17,7 @@ import numpy as np
 import pandas as pd
 
 from agents.parts.membership_notes import FAILED
-from testbed.analysis import metrics, omitted_delay
+from testbed.analysis import metrics, omitted_delay, run_parts
 from testbed.analysis.queries import (
     cell_choice,
     cell_conditions,
@@ -45,7 +45,7 @@ from testbed.analysis.queries.networks import path_loss
 from testbed.analysis.queries.protocols import membership
 from testbed.analysis.queries.spread import select_correct_nodes
 from testbed.analysis.stats import estimates
-from testbed.evaluation.rows import intervals, percentile_entries, row_settings, run_values
+from testbed.evaluation.rows import intervals, percentile_entries, row_settings
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect.bound import Bound, read_bounds
 from testbed.experiment.expect.metric_traits import fit_metric
@@ -136,7 +136,7 @@ def _list_tested_counts(row: Row, tables: RunTables) -> list[int]:
 
 def _summarize_runs(tables: RunTables) -> list[Row]:
     # A script may split one load measurement into several runs, which are merged into one row.
-    per_run = run_values.merge_parts(tables, metrics.per_run(tables))
+    per_run = run_parts.merge_parts(tables, metrics.per_run(tables))
     per_batch = metrics.per_batch(tables)
     summaries = []
     manifest_cells = {

@@ -6,7 +6,7 @@ from typing import Any
 
 import pandas as pd
 
-from testbed.evaluation.rows.run_values import merge_parts
+from testbed.analysis.run_parts import merge_parts
 
 COLUMNS = ["seed", "voided", "stop_ns", "window_rounds", "core_packets", "core_packets_per_round"]
 
