@@ -171,12 +171,13 @@ class Gossip:
     def measure_load(self, rounds: float | None = None, repeats: int | None = None) -> float:
         """Returns the core load, in packets per round, while all hosts gossip one rumor.
 
-        This method spreads `repeats` new rumors, and measures each like a saturated run. If the
-        load is known to be steady, the `rounds` (100 by default) are divided among the rumors, and
-        the default is one rumor per 10 rounds, up to 10 rumors. Otherwise, the default is at least
-        3 rumors. Each is then measured for at least 100 rounds and two full periods of the
-        protocol's traffic, or for `rounds` if you specify fewer. Only the load of these rumors is
-        saved, and its confidence interval is based on their variance.
+        This method measures `repeats` new rumors, each like a saturated run. If the load is known
+        to be steady, all hosts have the rumors from the start, unless one is down. The `rounds`
+        (100 by default) are then divided among the rumors, and the default is one rumor per 10
+        rounds, up to 10 rumors. Otherwise, at least 3 rumors are spread by default. Each is
+        measured for at least 100 rounds and two full periods of the protocol's traffic, or for
+        `rounds` if you specify fewer. Only the load of these rumors is saved, and its confidence
+        interval is based on their variance.
 
         Raises `UsageError` if you omit `rounds` and a timer is too slow for the default length.
         The message names the `rounds` that are needed.

@@ -88,6 +88,42 @@ def test_loads_and_times_under_faults_match_a_calculation(start_network, tmp_pat
         assert not tables.manifest["experiment"]["cells"][0]["faults"]
 
 
+def test_a_steady_load_starts_with_the_rumor_at_every_host(start_network, tmp_path) -> None:
+    """Each of 4 hosts sends to its 3 peers, 2 of which are beyond the core. No rumor could spread
+    to them, because their links lose every packet."""
+    net = start_network("two_subnets", nodes=4, loss_ratio=1, clock="skip")
+    gossip = net.start_gossip("push", fan_out=3, replacement=False, seed=1)
+    assert gossip.measure_load(rounds=20) == pytest.approx(8)
+    tables = run_directory.load(gossip.save(results=tmp_path, plots=False).run_dir)
+    assert tables.runs["kind"].tolist() == ["saturated"] * 2 and not tables.runs["voided"].any()
+    assert {*tables.events["origin"][tables.events["event"].isin(["send", "deliver"])]} == {0}
+
+
+def test_a_steady_load_waits_for_the_first_packets(start_network) -> None:
+    """The packets need almost half a round to reach the core."""
+    net = start_network("two_subnets", nodes=4, level1={"delay_ms": 45}, clock="skip")
+    gossip = net.start_gossip("push", fan_out=3, replacement=False, round_s=0.1, seed=1)
+    assert gossip.measure_load(rounds=2, repeats=2) == pytest.approx(8)
+
+
+def test_a_load_with_a_dead_host_spreads_its_rumors(start_network) -> None:
+    """h3 and h4 send 2 packets each through the core, and so does h2."""
+    net = start_network("two_subnets", nodes=4, clock="skip")
+    gossip = net.start_gossip("push", fan_out=3, replacement=False, seed=1)
+    gossip.kill("h1")
+    assert gossip.measure_load(rounds=10) == pytest.approx(6)
+
+
+def test_loads_under_different_losses_are_independent(start_network, tmp_path) -> None:
+    net = start_network("two_subnets", nodes=4, clock="skip")
+    for loss in 0.1, 0.2:
+        net.set_loss(loss)
+        gossip = net.start_gossip("push", seed=1)
+        gossip.measure_load(rounds=20)
+        result = gossip.save(results=tmp_path, plots=False)
+    assert run_directory.load(result.run_dir).runs["seed"].nunique() == 4
+
+
 def test_a_seed_gives_identical_tables_and_copies_count_once(start_network, tmp_path) -> None:
     def measure(protocol: str) -> testbed.Gossip:
         gossip = net.start_gossip(protocol, seed=1)
