@@ -2,7 +2,9 @@
 
 import os
 from collections.abc import Mapping
+from contextlib import suppress
 
+from testbed.emulator.kernel import namespaces
 from testbed.errors import TestbedError
 
 NODE = {"ipv6/conf/all/disable_ipv6": "1"}
@@ -37,19 +39,45 @@ ROUTER = BRIDGE | {
 }
 """Settings of a router. They are written before its interfaces are made, which copy `default`."""
 
-_ROOT = "/proc/sys/net/"
+NAMESPACES_PER_PROC = 128
+"""In one procfs, the paths /proc/sys/net/* of all namespaces share a hash bucket, so opening one
+takes longer with each namespace. A new procfs starts with an empty bucket."""
 
 
-def apply(settings: Mapping[str, str], where: str) -> None:
+class BulkWriter:
+    """Writes the same settings into many namespaces, in linear time. Close it afterwards."""
+
+    def __init__(self, settings: Mapping[str, str]) -> None:
+        self._settings = settings
+        self._count = 0
+        self._proc: int | None = None
+
+    def apply(self, where: str) -> None:
+        """Writes the settings into the calling thread's namespace, like the function `apply`."""
+        self._count += 1
+        if self._count % NAMESPACES_PER_PROC == 0:
+            self.close()
+            with suppress(OSError):  # where mounting is forbidden, /proc is only slower
+                self._proc = namespaces.open_new_proc()
+        apply(self._settings, where, self._proc)
+
+    def close(self) -> None:
+        if self._proc is not None:
+            os.close(self._proc)
+            self._proc = None
+
+
+def apply(settings: Mapping[str, str], where: str, proc: int | None = None) -> None:
     """Writes sysctls below /proc/sys/net in the calling thread's namespace, which `where` names in
-    errors.
+    errors. `proc` is a descriptor of another procfs to use.
 
     A setting that this kernel does not have is left out, because then there is no IPv6 or bridge
     filter to switch off. Raises TestbedError if one cannot be written, or reads back differently.
     """
+    root = "/proc/sys/net/" if proc is None else "sys/net/"
     for name, value in settings.items():
         try:
-            descriptor = os.open(_ROOT + name, os.O_RDWR | os.O_CLOEXEC)
+            descriptor = os.open(root + name, os.O_RDWR | os.O_CLOEXEC, dir_fd=proc)
         except FileNotFoundError:
             continue
         except OSError as error:

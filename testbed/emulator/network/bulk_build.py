@@ -18,7 +18,7 @@ first one, which has the gateway's address.
 import itertools
 import os
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv4Network
 from typing import Literal, NamedTuple
@@ -60,8 +60,8 @@ class End:
 class BuiltNetwork:
     """The result: a descriptor for each node's namespace, the bridges, and the wires."""
 
-    settings: Mapping[str, str]
-    """Kernel settings for each namespace."""
+    settings: sysctls.BulkWriter
+    """Writes the kernel settings of each namespace during the build."""
     namespaces: dict[str, int] = field(default_factory=dict)
     bridges: list[End] = field(default_factory=list)
     wires: list[tuple[End, End]] = field(default_factory=list)
@@ -80,7 +80,7 @@ def make(graph: Graph, ipv6: bool = True) -> BuiltNetwork:
     With `ipv6`, hosts and routers can be given IPv6 addresses. They have none by default.
     """
     far = sysctls.FAR if graph.most_hops >= sysctls.DEFAULT_TTL else {}
-    world = BuiltNetwork(settings=(sysctls.SILENT if ipv6 else sysctls.NODE) | far)
+    world = BuiltNetwork(sysctls.BulkWriter((sysctls.SILENT if ipv6 else sysctls.NODE) | far))
     home = namespaces.network()
     routers: dict[str, _Router] = {}
     try:
@@ -102,6 +102,7 @@ def make(graph: Graph, ipv6: bool = True) -> BuiltNetwork:
         world.close()
         raise
     finally:
+        world.settings.close()
         for made in routers.values():
             made.channel.close()
         namespaces.setns(home)
@@ -144,7 +145,7 @@ def _enter_new_namespace(world: BuiltNetwork, name: str) -> int:
         world.namespaces[name] = descriptor = namespaces.network()
     except OSError as error:
         raise TestbedError(namespace_problem(name, error)) from error
-    sysctls.apply(world.settings, name)
+    world.settings.apply(name)
     return descriptor
 
 
