@@ -82,7 +82,7 @@ class NetworkState:
         router after the network has started."""
         routers = (*self.net.routers, *filter(_is_router, self.net.hosts))
         uncounted = [router for router in routers if router.name not in self.counters]
-        with ThreadPoolExecutor() as pool:  # each new counter waits for an nft process
+        with ThreadPoolExecutor() as pool:  # a new counter may wait for an nft process
             counters = pool.map(ForwardCounter, map(open_node_netns, uncounted))
             for router, counter in zip(uncounted, counters, strict=True):
                 self.counters[router.name] = self.resources.enter_context(closing(counter))

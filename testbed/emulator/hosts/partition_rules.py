@@ -46,7 +46,7 @@ class PartitionRules:
                     f"meta protocol @on_{fault} ip saddr @others_{fault} drop\n}}\n}}\n"
                 )
 
-        with ThreadPoolExecutor() as pool:  # each thread waits for the program nft
+        with ThreadPoolExecutor() as pool:  # the threads wait for the kernel or for nft
             list(pool.map(add_host_rules, all_nodes))
 
     def switch(self, fault: int, on: bool) -> None:

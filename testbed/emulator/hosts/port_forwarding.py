@@ -68,7 +68,7 @@ def forward_ports(
         undo[node].enter_context(_limit_loopback_mtu(namespaces[node], names[node]))
 
     try:
-        with ThreadPoolExecutor() as pool:  # each thread waits for an nft process
+        with ThreadPoolExecutor() as pool:  # the threads wait for the kernel or for nft
             list(pool.map(prepare_host, range(len(names))))
         yield
     finally:
