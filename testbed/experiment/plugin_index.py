@@ -90,6 +90,21 @@ def read_first_sentence(path: Path) -> str:
     return _extract_summary(_parse_module(path))
 
 
+def read_plot_title(name: str) -> str:
+    """Returns the `TITLE` of a plot. Importing the plot would also import matplotlib."""
+    values = _find_assignments(_parse_module(plugin_modules.find_files("plots")[name]))
+    return str(ast.literal_eval(values["TITLE"]))
+
+
+def _find_assignments(file: ast.Module) -> dict[str, ast.expr]:
+    """Returns the expression that a file assigns to each of its global names."""
+    return {
+        ast.unparse(line.targets[0]): line.value
+        for line in file.body
+        if isinstance(line, ast.Assign)
+    }
+
+
 def _parse_module(path: Path) -> ast.Module:
     return _parse_module_cached(path, path.stat().st_mtime_ns)
 
@@ -164,11 +179,7 @@ def _describe_metrics(path: Path) -> Iterator[dict[str, Any]]:
     """Yields an entry for each `@metric` function of a file, and for the file itself if it defines
     `UNIT`."""
     file = _parse_module(path)
-    values = {
-        ast.unparse(line.targets[0]): line.value
-        for line in file.body
-        if isinstance(line, ast.Assign)
-    }
+    values = _find_assignments(file)
     if "UNIT" in values and not path.stem.startswith("_"):
         unit, of = (ast.literal_eval(values[name]) for name in ("UNIT", "OF"))
         yield {"name": path.stem, "about": _extract_summary(file), "unit": unit, "of": of}

@@ -138,6 +138,7 @@ def plot(
     of each plot is saved next to it as CSV, except with --output. The infection_curve plot also
     accepts --hue, and the options for scales and axis labels.
     """
+    fast_imports.configure_libraries()
     with fast_imports.pause_gc_for_import("pandas"):
         from testbed.records.named_result import find_result
         from testbed.reports import plots, redraw
@@ -248,6 +249,7 @@ def report(
     """
     if by and per_run:
         raise UsageError("--by --runs: choose one of them")
+    fast_imports.import_pandas()
     run_dir = find_result(run, results)
     if is_standard_output(output, as_json):
         format_text = runs_csv.format_stored_csv if per_run else partial(html.text, by=by or "")

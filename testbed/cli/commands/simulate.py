@@ -1,7 +1,5 @@
 """`testbed simulate`: runs an experiment in the simulator."""
 
-import os
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -19,15 +17,11 @@ from testbed.cli.options import (
 from testbed.cli.screen import Screen, details_option
 from testbed.errors import LabRefused
 lazy from testbed import progress
-lazy from testbed.runner import tasks
+lazy from testbed.runner import fast_imports, tasks
 
 ENGINES = ("event", "rounds", "counts")
 """The same as in `testbed.runner.simulation`, which takes a second to import. A test compares
 them."""
-
-LEAN = {"OPENBLAS_NUM_THREADS": "1", "ARROW_DEFAULT_MEMORY_POOL": "system"}
-"""Variables for the libraries, unless the user has set them. Threads of OpenBLAS spin after their
-start, and no matrix here is large. Both settings save a seventh of a small simulation's time."""
 
 
 @click.command()
@@ -71,9 +65,7 @@ def simulate(
     screen = Screen(as_json=as_json, plots=not no_plots, junit=junit, details=details)
 
     def run_simulation() -> int:
-        if "numpy" not in sys.modules:
-            os.environ.update(LEAN | os.environ)
-
+        fast_imports.configure_libraries()
         return screen.present(task.work, progress.progress_bar())
 
     with tasks.simulate(

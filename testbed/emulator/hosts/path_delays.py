@@ -10,9 +10,9 @@ from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
-from topologies.graph import Graph, Impairment
 from topologies.links import impairment_effects
 from topologies.links.ticket_draws import HashedLink
+lazy from topologies.graph import Graph, Impairment
 
 _FILE = "graph.pickle"
 

@@ -99,6 +99,7 @@ def text(
     "router" or "level". Raises `RunError` for a result that cannot be read."""
     from testbed import claims
     from testbed.evaluation.stored import stored_claims
+    from testbed.experiment.plugin_index import read_plot_title
     from testbed.records.result_names import read_name
     from testbed.records.schema_checks import RunError
     from testbed.reports import plots, redraw
@@ -126,9 +127,9 @@ def text(
         if loaded or (tables and not drawn):  # stored plots show the stored claims
             several = page.validated and len(tables) > 1
             of = claims.experiments(tables) if several else None
-            drawn = plots.draw(tables, Path(folder), of=of, view=view)
+            drawn = plots.draw(tables, Path(folder), of=of, view=view, formats=["png"])
         elif metrics and not by and "overview" in drawn:
-            drawn |= plots.draw(tables, Path(folder), ["overview"], view=view)
+            drawn |= plots.draw(tables, Path(folder), ["overview"], view=view, formats=["png"])
         own = [each.name for each in page.experiments]
         first = sorted(
             drawn,
@@ -144,7 +145,7 @@ def text(
                 pictures[name] = rendering.embed_picture(drawn[name])
             except RunError as error:
                 page.notes.append(f"A plot is not shown: {error}.")
-    titles = {name: plots.load(name).TITLE for name in pictures if name in plots.names()}
+    titles = {name: read_plot_title(name) for name in pictures if name in plots.names()}
     networks = network_line.describe_run_networks(tables) if len(page.experiments) == 1 else []
     return rendering.render(
         "report.html",

@@ -4,10 +4,11 @@ Each module of `standard/`, `lecture/` and `studies/` defines the plot of the sa
 `registry` finds and draws. `general/` plots any metric against any setting, and `style/` defines
 how all plots look.
 
-A plot module defines `TITLE`, `CLAIMS` (the IDs of the claims that it illustrates), `NEEDS` (a
-description of the runs that it needs) and `draw(tables)`. `draw` returns a figure, or None if there
-is no data. It can also return a dict of figures, whose keys are appended to the plot's name. To
-plot metrics against a setting, call `general.draw`.
+A plot module defines `TITLE` (a string literal, which reports read without importing the module),
+`CLAIMS` (the IDs of the claims that it illustrates), `NEEDS` (a description of the runs that it
+needs) and `draw(tables)`. `draw` returns a figure, or None if there is no data. It can also return
+a dict of figures, whose keys are appended to the plot's name. To plot metrics against a setting,
+call `general.draw`.
 
 Each figure's data is saved next to it as CSV. The file contains the result of `table(tables)` if
 the module defines that function, and otherwise the plotted points. `FURTHER` maps file name

@@ -27,6 +27,7 @@ from testbed.analysis.theory import chain
 from testbed.claims.rules import target_check
 from testbed.errors import PluginWarning
 from testbed.evaluation.rows import cell_summary
+from testbed.experiment.plugin_index import read_plot_title
 from testbed.experiment.programs.note_names import MEMORY, PROCESSOR, TRANSIT
 from testbed.records.tables import RunTables
 from testbed.reports import plots
@@ -288,6 +289,7 @@ def test_each_metric_can_be_a_column_of_the_table(made) -> None:
 def test_a_plot_names_its_claims_and_draws_nothing_without_runs(name: str) -> None:
     plot = plots.load(name)
     assert plot.__doc__ and plot.TITLE and plot.NEEDS
+    assert read_plot_title(name) == plot.TITLE
     assert set(plot.CLAIMS) <= set(claims.registered())
     empty = synthetic.latency((8,), 1, sources="all", retention="forever")
     assert plot.draw([] if name == "box" else [empty]) is None  # any run has a box

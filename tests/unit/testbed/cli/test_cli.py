@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 from click.shell_completion import ShellComplete
+from PIL import Image
 
 from testbed import claims
 from testbed.cli import app, exits, main
@@ -316,6 +317,24 @@ def test_a_command_loads_only_the_libraries_that_it_needs(
     *printed, loaded = done.stdout.splitlines()
     assert prints in " ".join(printed), done.stdout + done.stderr
     assert loaded.split() == needs
+
+
+@pytest.mark.long
+def test_a_report_with_stored_plots_does_not_load_matplotlib(tmp_path: Path) -> None:
+    (stored,) = sorted(Path(__file__).parents[3].glob("data/format2/core_load/2*"))
+    run_dir = shutil.copytree(stored, tmp_path / stored.name)
+    (run_dir / "plots").mkdir(exist_ok=True)
+    Image.new("RGB", (4, 3)).save(run_dir / "plots" / "core_load.png")
+    code = (
+        "import sys; from testbed.cli import main; main(['report', sys.argv[1]]); "
+        "print('matplotlib' in sys.modules)"
+    )
+    printed = subprocess.check_output(
+        [sys.executable, "-c", code, run_dir], cwd=Path(__file__).parents[4], text=True
+    )
+    assert printed.split()[-1] == "False"
+    page = (run_dir / "report.html").read_text(encoding="utf-8")
+    assert "Plot: packets through the core router per round" in page
 
 
 WATCHED = """
