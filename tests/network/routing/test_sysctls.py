@@ -32,7 +32,8 @@ def test_all_nodes_get_their_settings_whether_or_not_mounting_is_allowed(
     ttl = Path("/proc/sys/net/ipv4/ip_default_ttl")
     descriptors = os.listdir("/proc/self/fd")
     built = bulk_build.make(two_subnets.build(hosts=8), ipv6=False)
-    assert len(built.namespaces) == 9 and len(opened) == (3 if may_mount else 0)
+    # 8 hosts and 3 routers; the 3rd, 6th and 9th get a new procfs.
+    assert len(built.namespaces) == 11 and len(opened) == (3 if may_mount else 0)
     for netns in built.namespaces.values():
         with namespaces.in_netns(netns):
             assert ttl.read_text() == "255\n"
