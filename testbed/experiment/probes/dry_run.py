@@ -3,8 +3,7 @@ sending.
 
 A flood and a random walk both only react to messages, but only the flood ends. So a few multicasts
 are tried in a small group without loss or a real clock. That happens in a child process: the
-protocol may print, hang or change its globals. `timer_search.py`, `send_schedule.py` and
-`early_load.py` use the same group.
+protocol may print, hang or change its globals. The other dry runs use the same group.
 """
 
 import os
@@ -13,7 +12,7 @@ import signal
 import sys
 import warnings
 from bisect import bisect_left
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
 from heapq import heappop, heappush
@@ -21,7 +20,7 @@ from itertools import count
 from random import Random
 from typing import Any, NamedTuple
 
-from agents import api, groups
+from agents import api, groups, streams
 from agents.options import make
 from testbed.experiment.cells import Cell
 from testbed.experiment.probes.recurring_timers import strip_numbers
@@ -57,6 +56,8 @@ class Setup:
     places: tuple[tuple[tuple[str, ...], ...], ...] = ()
     """For each pair of subnets, the kinds of place that count a packet between them."""
     payload_bytes: int = 0
+    payload: bytes = b"dry run"
+    loss_ratio: float = 0.0
 
 
 class Call(NamedTuple):
@@ -100,6 +101,7 @@ def make_setups(
         options_text=repr(cell.options),
         options=make(protocol.Options, cell.options),
         payload_bytes=run.payload_bytes,
+        payload=streams.payload(run.payloads, run.payload_bytes, 0, 0),
     )
     return setup, replace(setup, groups=((range(nodes),),) * nodes)
 
@@ -200,6 +202,7 @@ class Group:
         self.muted_timer: str | None = None
         """A kind of timer that never calls its node."""
         self._skipped_s = 0.0
+        self._losses = Random(seed)
         self._rngs: dict[int, Random] = {}
         subnets = groups.subnets(setup.groups)
         self._nodes, size = {}, len(setup.groups)
@@ -226,21 +229,17 @@ class Group:
             self.run_round(next(rounds))
         return self.sent == sent
 
-    def run_multicast(self) -> None:
-        """Runs one multicast for all rounds of the setup, or up to `MAX_MESSAGES`."""
-        self.start()
-        for k in range(1, self._setup.rounds + 1):
-            if self.sent <= MAX_MESSAGES:
-                self.run_round(k)
-
     def start(self) -> None:
         for me in self._nodes:
             self._call_node(me, "on_start")
         if self._setup.all_hold:
             for me in self._nodes:
-                self._call_node(me, "hold", api.MessageId(0, 1), b"dry run")
+                self._call_node(me, "hold", api.MessageId(0, 1), self._setup.payload)
         else:
-            self._call_node(self._source, "multicast", b"dry run")
+            self.multicast()
+
+    def multicast(self) -> None:
+        self._call_node(self._source, "multicast", self._setup.payload)
 
     def skip_time(self, seconds: float) -> None:
         """Delays the next round. Timers that become due fire once, at the end of that time."""
@@ -280,13 +279,17 @@ class Group:
             self._rngs[me].seed(self.random_state * len(self._setup.groups) + me)
 
     def set_timer(self, me: int, name: str, due_s: float) -> None:
-        self.timers[me, name] = self._schedule_event(due_s, me, name)
+        serial = self.timers[me, name] = next(self._serials)
+        heappush(self.events, (due_s, serial, me, name))
 
     def cancel_timer(self, me: int, name: str) -> None:
         self.timers.pop((me, name), None)
 
     def observe_action(self, me: int, action: api.Action) -> None:
         """Is called before each action is carried out. A subclass may record it."""
+
+    def observe_sends(self, me: int, sends: Iterable[tuple[int, api.Message]]) -> None:
+        """Is called with the receivers and messages of each call that sends."""
 
     def _call_node(self, me: int, method: str, *arguments: Any) -> None:
         """Calls a protocol method of node `me`, and carries out the actions that it returns."""
@@ -304,16 +307,18 @@ class Group:
                 self.cancel_timer(me, action.name)
             elif isinstance(action, api.Deliver):
                 delivers = True
-        arrival_s = self.now + self._setup.round_s / HOPS_PER_ROUND
-        for receiver, message in sends:
-            if receiver in self.receivers:
-                self.sent += 1
-                self._schedule_event(arrival_s, receiver, (message, me))
+        if sends:
+            self.observe_sends(me, sends)
+            self._transmit(me, sends)
         if self.calls is not None:
             last = arguments[-1] if arguments else None
             self.calls.append(Call(self.now, me, method, last, sends, delivers))
 
-    def _schedule_event(self, time_s: float, node: int, event: Any) -> int:
-        serial = next(self._serials)
-        heappush(self.events, (time_s, serial, node, event))
-        return serial
+    def _transmit(self, me: int, sends: Iterable[tuple[int, api.Message]]) -> None:
+        arrival_s = self.now + self._setup.round_s / HOPS_PER_ROUND
+        loss_ratio = self._setup.loss_ratio
+        for receiver, message in sends:
+            if receiver in self.receivers:
+                self.sent += 1
+                if not loss_ratio or receiver == me or self._losses.random() >= loss_ratio:
+                    heappush(self.events, (arrival_s, next(self._serials), receiver, (message, me)))

@@ -11,6 +11,7 @@ from agents.options import make
 from testbed.experiment.cells import Cell
 from testbed.experiment.plan.early_load import find_early_loads
 from testbed.experiment.probes.dry_run import keeps_sending
+from testbed.experiment.probes.load_drift import find_drift
 from testbed.experiment.probes.steady_state import is_memoryless
 from testbed.experiment.probes.timer_search import add_send_periods, find_timers
 from testbed.experiment.programs import catalog
@@ -42,8 +43,9 @@ def runs_until_quiet(cell: Cell) -> bool:
 
 def attach_timers(cell: Cell, *, has_bounds: bool = True) -> Cell:
     """Returns the cell with its protocol's recurring timers, found in a dry run. A saturated cell
-    also gets the periods of its sends and its `early_loads`. For a shipped protocol, the dry run is
-    skipped unless the cell is saturated or the experiment `has_bounds`."""
+    also gets the periods of its sends, its `early_loads` and, with a user's protocol, the drift of
+    its load. For a built-in protocol, the dry run is skipped unless the cell is saturated or the
+    experiment `has_bounds`."""
     if catalog.find(cell.protocol_source):
         return cell
     plugin = catalog.load(cell.protocol_source)
@@ -53,7 +55,10 @@ def attach_timers(cell: Cell, *, has_bounds: bool = True) -> Cell:
     if cell.run.kind != "saturated" or is_memoryless(cell.protocol_source, cell.options):
         return cell
     cell = replace(cell, timers=add_send_periods(plugin.protocol, cell))
-    return replace(cell, early_loads=find_early_loads(plugin.protocol, cell))
+    cell = replace(cell, early_loads=find_early_loads(plugin.protocol, cell))
+    if plugin.path.parent == registry.FOLDER:
+        return cell
+    return replace(cell, timers=(*find_drift(plugin.protocol, cell), *cell.timers))
 
 
 def knows_options(protocol: type[Protocol], hook: str) -> bool:

@@ -16,11 +16,11 @@ from testbed.experiment.probes.steady_state import LONG_RUN_ROUNDS
 MIN_PERIODS = 2
 """With one period, the test for a changing load would take the timer for a change."""
 
-_PLANNED_BIAS = 0.01
+PLANNED_BIAS = 0.01
 """The largest `Timer.compute_bias` of a planned run. With a smaller one, timers whose periods have
 no common multiple would need far longer runs."""
 
-_MAX_BIAS = 0.05
+MAX_BIAS = 0.05
 """A larger bias casts doubt on a load. Claims on loads have the same margin."""
 
 
@@ -36,6 +36,9 @@ class Timer:
     """The time from which it fires at that rate; 0 if the first firing is within one period."""
     round_s: float | None = None
     """The round for which both times hold, if they follow a round that is "auto"."""
+    drift: float = 0.0
+    """If not 0, the load has no known period, and shorter runs than `period_s` miss its long-run
+    mean by this fraction. See `load_drift.py`."""
 
     def period_rounds(self, round_s: float) -> float:
         """Returns the timer's period in rounds of `round_s`."""
@@ -49,15 +52,19 @@ class Timer:
         """Returns the share by which a run of `rounds` misses a whole number of the timer's
         periods: 0.2 for 100 rounds and a period of 60. It is infinite for under two periods."""
         period = self.period_rounds(round_s)
+        if self.drift:
+            return self.drift if rounds < round(period) else 0.0
         if rounds < round(MIN_PERIODS * period):
             return inf
         return abs(round(rounds / period) * period - rounds) / rounds
 
     def describe(self, round_s: float) -> str:
-        return _describe_period(self.name, self.period_rounds(round_s))
+        return _describe_period(self.name, None if self.drift else self.period_rounds(round_s))
 
 
-def _describe_period(name: str, rounds: float) -> str:
+def _describe_period(name: str, rounds: float | None) -> str:
+    if rounds is None:
+        return "the protocol's traffic changes in later rounds"
     subject = f'the timer "{name}" fires' if name else "the protocol's sends repeat"
     return f"{subject} every {round(rounds, 1):,.10g} rounds"
 
@@ -73,13 +80,14 @@ def find_bias(
     """Returns the first timer that a run of `rounds` counts too often or too seldom, as
     `slow_timer` in docs/reference/json.md. The result is empty if there is none."""
     for timer in timers:
-        if timer.compute_bias(rounds, round_s) > _MAX_BIAS:
+        if timer.compute_bias(rounds, round_s) > MAX_BIAS:
             needs = {"rounds": fit_periods(max(rounds, LONG_RUN_ROUNDS), timers, round_s)}
-        elif timer.warm_up_rounds(round_s) - warm_up_rounds > _MAX_BIAS * rounds:
+        elif timer.warm_up_rounds(round_s) - warm_up_rounds > MAX_BIAS * rounds:
             needs = {"warmup_rounds": timer.warm_up_rounds(round_s) + 1}
         else:
             continue
-        return {"name": timer.name, "period_rounds": timer.period_rounds(round_s), "needs": needs}
+        period_rounds = None if timer.drift else timer.period_rounds(round_s)
+        return {"name": timer.name, "period_rounds": period_rounds, "needs": needs}
     return {}
 
 
@@ -89,7 +97,9 @@ def describe_bias(slow_timer: Mapping[str, Any], cells: str = "") -> tuple[str, 
     timer = _describe_period(slow_timer["name"], slow_timer["period_rounds"])
     ((setting, value),) = slow_timer["needs"].items()
     flaw = "not measured over at least two full periods"
-    if setting == "warmup_rounds":
+    if slow_timer["period_rounds"] is None:
+        flaw = "not measured long enough to include them"
+    elif setting == "warmup_rounds":
         flaw = f"measured before the {'timer' if slow_timer['name'] else 'sends'} had settled"
     return f"{timer}, and the load{cells} was {flaw}", f"measure it again with {setting} = {value}"
 
@@ -113,18 +123,22 @@ def fit_periods(
     rounds: int, timers: Sequence[Timer], round_s: float, max_rounds: float = inf
 ) -> int:
     """Returns the shortest run length, of at least `rounds`, that covers whole periods of all
-    timers.
+    timers, and the length that a drift needs.
 
     If that length is above `max_rounds`, only the slowest timer gets whole periods. If even two
     periods of that timer are above `max_rounds`, the result is `rounds`.
     """
+    for timer in timers:
+        if timer.drift and timer.period_rounds(round_s) <= max_rounds:
+            rounds = max(rounds, round(timer.period_rounds(round_s)))
+    timers = [timer for timer in timers if not timer.drift]
     period = max((timer.period_rounds(round_s) for timer in timers), default=0)
     if not period or round(MIN_PERIODS * period) > max_rounds:
         return rounds
     multiples = count(max(MIN_PERIODS, ceil((rounds - 0.5) / period)))
     lengths = (max(rounds, round(multiple * period)) for multiple in multiples)
     shortest = length = next(lengths)
-    while any(timer.compute_bias(length, round_s) > _PLANNED_BIAS for timer in timers):
+    while any(timer.compute_bias(length, round_s) > PLANNED_BIAS for timer in timers):
         if (length := next(lengths)) > max_rounds:
             return shortest
     return length

@@ -16,7 +16,7 @@ from testbed.evaluation.effects.axes import group_by
 from testbed.evaluation.rows import figures, row_settings
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect.bound import Bound, count_needed_runs
-from testbed.experiment.probes import recurring_timers
+from testbed.experiment.probes import recurring_timers, steady_state
 from testbed.reports.terminal import text_tables
 from testbed.summary.answer import remark_lines
 from testbed.summary.verdicts import claim_text, wording
@@ -243,7 +243,21 @@ def _list_notes(cell: CellVerdict) -> list[str]:
     if cell.verdict is None:
         return []
     stated = [cost_period.format_count_note(cell.verdict.cost_until), _describe_slow_timer(cell)]
-    return [note for note in cell.verdict.notes if note not in stated]
+    notes = [note for note in cell.verdict.notes if note not in stated]
+    if cell.row is not None and cell.word != "open":
+        notes += _describe_covered_rounds(cell.row)
+    return notes
+
+
+def _describe_covered_rounds(row: Row) -> list[str]:
+    """Returns a note on the length of saturated runs, if later rounds may have another load."""
+    options = {"retention": row.get("retention")}
+    if "measured_rounds" not in row or steady_state.is_memoryless(row["protocol"], options):
+        return []
+    rounds = row["measured_rounds"][0]
+    if row.get("live"):
+        return [f"the verdict covers measurements of {rounds:,} rounds"]
+    return [f"the verdict covers the first {rounds:,} rounds after the warm-up"]
 
 
 def _describe_slow_timer(cell: CellVerdict) -> str:

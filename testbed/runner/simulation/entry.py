@@ -14,7 +14,7 @@ from agents.runtime.watchdog import Hung
 from testbed import machine, spelling
 from testbed.errors import UsageError
 from testbed.experiment import Experiment, engine_support, without
-from testbed.experiment.probes import wall_clock
+from testbed.experiment.probes import placeholder, wall_clock
 from testbed.experiment.programs import catalog as programs
 from testbed.progress import Progress
 from testbed.records import run_directory, unfinished
@@ -55,6 +55,7 @@ def simulate(
     check_size(experiment.cells, thin=thin)
     if not is_estimate:
         wall_clock.check_cells(experiment.cells)
+        placeholder.check_cells(experiment.cells)
     plan = manifest_entries.plan_manifest(experiment, seed, "simulated", EVENT, thin=thin)
     with saving.begin_run(experiment, plan, folder, resume=resume) as parts:
 

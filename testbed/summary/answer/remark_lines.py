@@ -1,8 +1,8 @@
 """Writes the caveats on how the runs went: their faults, early ends and unequal rounds."""
 
+import math
 from collections.abc import Iterator, Sequence
 from itertools import compress
-from operator import itemgetter
 from typing import Any
 
 from testbed.analysis.queries.load import added_load
@@ -184,9 +184,10 @@ def describe_interval_omissions(rows: Sequence[Row], *, with_remedy: bool = True
 
 
 def find_slowest_timer(rows: Sequence[Row]) -> dict[str, Any] | None:
-    """Returns the load-biasing timer with the longest period; None if no timer biases a load."""
+    """Returns the load-biasing timer with the longest period, or with none; None if no timer biases
+    a load."""
     timers = (row["slow_timer"] for row in rows if "slow_timer" in row)
-    return max(timers, key=itemgetter("period_rounds"), default=None)
+    return max(timers, key=lambda timer: timer["period_rounds"] or math.inf, default=None)
 
 
 def describe_causes(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[Note]:

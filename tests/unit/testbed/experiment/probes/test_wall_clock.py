@@ -6,7 +6,7 @@ import pytest
 
 from testbed import experiment
 from testbed.errors import UsageError
-from testbed.experiment.probes import dry_run, wall_clock
+from testbed.experiment.probes import dry_run, protocol_traits, wall_clock
 from testbed.runner import emulation, simulation
 from tests.tiers import further
 
@@ -50,6 +50,36 @@ HARMLESS = {
     "limits its work": "t = time.monotonic(); actions = actions * (time.monotonic() - t < 1)",
     "has other randomness": "print(time.time()); actions = actions * (os.urandom(1)[0] % 2)",
 }
+LATE = "time.time() - self.since > 30"
+HARMFUL_FOR_LOADS = {
+    "syncs after the first horizon": f"if {LATE}: self.since = time.time(); actions *= 3",
+    "has a generator": (
+        "self.own = getattr(self, 'own', None) or random.Random(); "
+        f"actions *= self.own.randrange(2) + ({LATE})"
+    ),
+    "syncs every 10 minutes": (
+        "if time.time() - self.since > 600: self.since = time.time(); actions *= 3"
+    ),
+    "draws from the system": f"actions *= random.SystemRandom().randrange(2) + ({LATE})",
+    "reads the calendar": (
+        "minute = time.strftime('%M'); actions *= 1 + (minute != getattr(self, 'minute', minute)); "
+        "self.minute = minute"
+    ),
+}
+HARMLESS_FOR_RUNS = {
+    "logs every 30 s": (f"if {LATE}: print(k); self.since = time.time()", "core_load"),
+    "syncs by `now`": ("print(time.time()); actions *= 1 + (now % 5 == 0)", "core_load"),
+    "seeds a generator with the time": (
+        "self.own = getattr(self, 'own', None) or random.Random(time.time_ns()); "
+        "actions *= self.own.randrange(2)",
+        "core_load",
+    ),
+    "names its notes with UUIDs": (
+        "print(time.time()); actions.append(Note(uuid.uuid4().hex[0], 1))",
+        "core_load",
+    ),
+    "gives up after an hour": ("if time.time() - self.since > 3600: return []", "latency"),
+}
 
 
 @pytest.fixture(autouse=True)
@@ -58,9 +88,12 @@ def folder(tmp_path, monkeypatch):
     Path("stopwatch.py").write_text("import time\ndef read(clock=time.time): return clock()")
 
 
-def load(line, *settings, top="import dataclasses, datetime, os, time", clock="time.time()"):
+IMPORTS = "import dataclasses, datetime, os, random, time, uuid"
+
+
+def load(line, *settings, top=IMPORTS, clock="time.time()", name="latency"):
     Path("mine.py").write_text(PROTOCOL.format(top=top, clock=clock, line=line))
-    return experiment.load("latency", protocols=["./mine.py"], settings=["nodes=4", *settings])
+    return experiment.load(name, protocols=["./mine.py"], settings=["nodes=4", *settings])
 
 
 @pytest.mark.ci_cases(2)
@@ -75,7 +108,29 @@ def test_a_clock_that_changes_the_actions_is_rejected(top, clock, limit):
 @pytest.mark.ci_cases(2)
 @pytest.mark.parametrize("name", HARMLESS)
 def test_a_clock_that_changes_no_result_is_accepted(name, monkeypatch):
-    cells = load(HARMLESS[name]).cells
+    assert_accepted(load(HARMLESS[name]).cells, monkeypatch)
+
+
+@pytest.mark.ci_cases(3)
+@pytest.mark.parametrize(("line", "name"), HARMLESS_FOR_RUNS.values(), ids=HARMLESS_FOR_RUNS)
+def test_a_clock_that_changes_nothing_during_a_run_is_accepted(line, name, monkeypatch):
+    assert_accepted(load_without_probes(line, name, monkeypatch), monkeypatch)
+
+
+@pytest.mark.ci_cases(3)
+@pytest.mark.parametrize("line", HARMFUL_FOR_LOADS.values(), ids=HARMFUL_FOR_LOADS)
+def test_a_clock_that_changes_a_load_later_is_rejected(line, monkeypatch):
+    with pytest.raises(UsageError, match="machine's clock"):
+        wall_clock.check_cells(load_without_probes(line, "core_load", monkeypatch))
+
+
+def load_without_probes(line, name, monkeypatch):
+    """Saves the time of the dry runs that plan a saturated run."""
+    monkeypatch.setattr(protocol_traits, "attach_timers", lambda cell, **_: cell)
+    return load(line, name=name).cells
+
+
+def assert_accepted(cells, monkeypatch):
     call, answers = dry_run.call_in_child, set()
 
     def record_answer(*arguments):
