@@ -104,9 +104,7 @@ def show(found: Comparison, output: Path | None) -> None:
         console.say("results: {} against {}".format(*found.names))
     for name, (before, after) in found.shown_changes.items():
         is_in_table = found.is_within_run and answer.tables and (name == "faults" or " " in name)
-        if is_in_table or (
-            name == "clock" and "evidence" in found.shown_changes
-        ):  # a simulation has none
+        if is_in_table:
             continue
         if not (named and (name == "protocol" or found.names[0].startswith(f"{name} = "))):
             console.say(

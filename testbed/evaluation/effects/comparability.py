@@ -17,7 +17,7 @@ from itertools import combinations
 
 from testbed.analysis.metrics.registry import traits
 from testbed.evaluation.effects import shifted_times
-from testbed.evaluation.rows import cell_row, figures, load_metric, measurement_checks
+from testbed.evaluation.rows import cell_row, figures, load_metric, measurement_checks, run_kinds
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.cell_summary import forwards_on_receipt
 from testbed.evaluation.rows.figures import SummaryFigures, count_valid_runs
@@ -40,6 +40,7 @@ _COSTS_UNTIL_LAST_DELIVERY = (
 class Mismatch(StrEnum):
     """A reason why means are not comparable. Its value is the text for the reader."""
 
+    UNEQUAL_KINDS = "the figures come from different kinds of run"
     SLOW_TIMER_BIAS = "a slow timer makes the measured load unreliable"
     UNEQUAL_AVERAGING_PERIODS = "only one load is averaged until the protocol stopped"
     TOTAL_AND_PARTIAL_COST = "one cost is a total and the other is partial"
@@ -62,6 +63,8 @@ def find_mismatches(
 ) -> Iterator[Mismatch]:
     """Yields each reason against comparing the rows in this metric by a test at level `alpha`.
     `shown` are the figures of the table that the rows are in, if any."""
+    if _mixes_kinds_of_run(metric, rows):
+        yield Mismatch.UNEQUAL_KINDS
     if any(is_biased(metric, row) for row in rows):
         yield Mismatch.SLOW_TIMER_BIAS
     if any(row.get("abandoned_runs") for row in rows):
@@ -98,6 +101,18 @@ def find_mismatches(
         rows, key=lambda row: figures.make_figure(metric).mean(row).value
     ):
         yield Mismatch.UNEQUAL_COVERAGE
+
+
+def _mixes_kinds_of_run(metric: str, rows: Sequence[Row]) -> bool:
+    """Returns whether the rows' kinds of run give a metric different meanings. A total or a peak
+    grows with the length of a run, which each kind ends by its own rule. And a saturated run
+    reaches all hosts by definition."""
+    own = traits(metric)
+    measured = [row for row in rows if metric in row]
+    if own.kind in ("cost", "peak") and not own.is_per_multicast:
+        kinds = {(run_kinds.classify_row(row), cell_row.is_stream(row)) for row in measured}
+        return len(kinds) > 1
+    return own.is_share and len({figures.is_saturated([row]) for row in measured}) > 1
 
 
 def _counts_unequal_rounds(metric: str, rows: Sequence[Row]) -> bool:

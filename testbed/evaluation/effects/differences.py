@@ -6,10 +6,8 @@ a column in the results table reuses that table's test, and the other metrics sh
 5% by Holm's procedure. Each interval has the level of its test, so it agrees with the verdict.
 
 If the routers counted the packets of all runs of a cell together, as they may for an external
-program, the load is a single count without a variance. Its difference is shown, but not tested. Two
-other cases are not tested either: a total cost against a partial one (of a protocol that was still
-sending when the run ended), and times in seconds for which the testbed chose different round
-lengths.
+program, the load is a single count without a variance. Its difference is shown, but not tested.
+Means that were not measured in the same way get neither a test nor a ratio; see `comparability`.
 """
 
 import math
@@ -92,9 +90,9 @@ class Difference:
     """A remark for the reader, such as until when a partial cost was counted, or the round lengths
     on which a time in seconds depends."""
     comparable: bool = True
-    """Whether the two means were measured in the same way. If not, they are not tested."""
+    """Whether the two means were measured in the same way. If not, they have no test or ratio."""
     ratio: float = math.nan
-    """`second` over `first`; NaN if `first` is not positive."""
+    """`second` over `first`; NaN if `first` is not positive, or the means are not comparable."""
     ratio_low: float = math.nan
     ratio_high: float = math.nan
     """Fieller's interval of the ratio, at `level`. It excludes 1 if the interval of the difference
@@ -338,13 +336,12 @@ def _test_pairs(
     for key, step in zip(further, holm, strict=True):
         steps[key] = step._replace(p=min(1.0, step.p * ALPHA / remaining_alpha))
     untested = estimates.Step(ALPHA, 1, False)
-    return [
-        replace(
-            _make_difference(*key, *sample_pairs[key], difference, steps.get(key, untested)),
-            **comparability[key],
-        )
-        for key, difference in differences.items()
-    ]
+    tested = []
+    for key, difference in differences.items():
+        row = _make_difference(*key, *sample_pairs[key], difference, steps.get(key, untested))
+        row = replace(row, **comparability[key])
+        tested.append(row if row.comparable else replace(row, ratio=math.nan))
+    return tested
 
 
 def _collect_samples(group: Group, wanted: Sequence[str]) -> dict[tuple[int, str], _Sample]:

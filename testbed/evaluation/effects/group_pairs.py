@@ -28,6 +28,8 @@ class Pair:
     rows: tuple[Row, Row]
     conditions: str
     """What distinguishes this pair from the others, besides the size."""
+    names: tuple[str, str]
+    """For each cell, its protocol, its size and what else distinguishes it within its group."""
 
 
 class Pairing(NamedTuple):
@@ -51,15 +53,27 @@ def pair_cells(first: Group, second: Group) -> Pairing:
     indices = list(_match_cells(one, other, changed))
     first_rows = {row["cell"]: row for row in cell_summary.summarize_cells(first.tables)}
     second_rows = {row["cell"]: row for row in cell_summary.summarize_cells(second.tables)}
-    labels = _label_pairs([one[a] for a, _ in indices], omitted=(*changed, "network", "nodes"))
+    labels = _label_cells([one[a] for a, _ in indices], omitted=(*changed, "network", "nodes"))
+    first_names, second_names = _name_cells(one, first_rows), _name_cells(other, second_rows)
     pairs = []
     for (a, b), label in zip(indices, labels, strict=True):
-        pairs.append(Pair((first_rows[a], second_rows[b]), label))
+        rows = first_rows[a], second_rows[b]
+        pairs.append(Pair(rows, label, (first_names[a], second_names[b])))
     return Pairing(pairs, changed, (len(one) - len(pairs), len(other) - len(pairs)))
 
 
-def _label_pairs(cells: Sequence[CellSettings], omitted: Collection[str]) -> list[str]:
-    """Returns a label for each pair, with the conditions that set its first cell apart."""
+def _name_cells(cells: Mapping[int, CellSettings], rows: Mapping[int, Row]) -> dict[int, str]:
+    """Returns the name of each cell of one group, such as "push, 16 hosts, loss 0.2"."""
+    labels = _label_cells([*cells.values()], omitted=("protocol", "network", "nodes"))
+    names = {}
+    for index, label in zip(cells, labels, strict=True):
+        parts = [rows[index]["protocol"], f"{rows[index]['nodes']:,} hosts", label]
+        names[index] = ", ".join(filter(None, parts))
+    return names
+
+
+def _label_cells(cells: Sequence[CellSettings], omitted: Collection[str]) -> list[str]:
+    """Returns a label for each cell, with the conditions that set it apart from the others."""
     differing = [name for name in row_settings.list_differing(cells) if name not in omitted]
 
     def format_condition(name: str, value: Any) -> str:

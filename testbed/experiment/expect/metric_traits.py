@@ -54,6 +54,7 @@ class Traits:
     better: Better
     is_infinite_if_missed: bool
     is_per_round: bool
+    is_per_multicast: bool
     counts_hosts: bool
     """Whether the number of hosts is a further upper end of the range."""
     mean_over: MeanOver | None
@@ -107,6 +108,7 @@ def make_traits(
         better=better or ("less" if is_expense else "neither"),
         is_infinite_if_missed=if_missed == "infinite",
         is_per_round=bool(re.search(r" (per|and) (period|round)\b", unit)),
+        is_per_multicast=bool(re.search(r" (per|and) multicast\b", unit)),
         counts_hosts=unit == "nodes" and limits is None,
         mean_over=mean_over,
     )

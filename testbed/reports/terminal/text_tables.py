@@ -170,6 +170,8 @@ def format_difference(row: differences.Difference) -> dict[str, str]:
         "interval": f"[{low}, {high}]" if row.tested else "",
         "level": f"{figures.format_part_of_whole(100 * row.level, 100)}%" if row.tested else "",
     }
+    if not row.comparable:
+        return texts | {"difference": "", "ratio": "", "ratio_interval": ""}
     if row.first == row.second == 0:
         return texts | {"ratio": "", "ratio_interval": ""}
     if math.isnan(row.ratio):
@@ -187,7 +189,7 @@ def list_comparison_notes(found: Comparison, sample: str = "") -> list[str]:
     and how costs and times were measured. `sample` says of which runs the table has the means."""
     labels_by_note: dict[str, dict[str, None]] = {}
     for row in found.rows:
-        note = row.note if row.comparable else f"no test where {row.note}"
+        note = row.note if row.comparable else f"no ratio or test where {row.note}"
         notes = [other.note for other in found.rows if other.label == row.label]
         row_count = f" ({notes.count(row.note)} of {len(notes)} rows)" if len({*notes}) > 1 else ""
         labels_by_note.setdefault(note, {})[row.label + row_count] = None
@@ -201,7 +203,7 @@ def list_comparison_notes(found: Comparison, sample: str = "") -> list[str]:
         "no interval or test where all runs of a cell share the same faults or one packet count"
     )
     ratio_note = "ratio: {1} divided by {0}".format(*found.labels)
-    if any(math.isnan(row.ratio) and row.difference for row in found.rows):
+    if any(row.comparable and math.isnan(row.ratio) and row.difference for row in found.rows):
         ratio_note += (
             f"; a signed number is a difference, because {found.labels[0]} has a mean of 0"
         )

@@ -27,6 +27,8 @@ class Comparison:
     changed: dict[str, tuple[Any, Any]]
     """The conditions that differ between the whole groups, each with its two values."""
     rows: list[Difference]
+    paired_cells: tuple[tuple[str, str], ...]
+    """The names of each two cells that are compared."""
     unmatched_cells: int
     """The number of cells that only one of the groups has."""
     infinite_metrics: tuple[str, ...]
@@ -75,6 +77,8 @@ def describe_groups(compared: GroupDifferences) -> Comparison:
     """Adds the sentences to the result of `differences.compare_groups`."""
     first, second = compared.groups
     pairs, changed, unmatched = compared.pairing
+    if "evidence" in changed:  # a simulation has neither clock
+        changed = {name: values for name, values in changed.items() if name != "clock"}
     answer = assembly.make_pair_answer(compared.table, has_pairs=bool(pairs))
     if code_change := describe_code_changes([[first.tables], [second.tables]]):
         answer = replace(answer, remarks=[code_change, *answer.remarks])
@@ -98,6 +102,7 @@ def describe_groups(compared: GroupDifferences) -> Comparison:
         names=names,
         changed=changed,
         rows=compared.rows,
+        paired_cells=tuple(pair.names for pair in pairs),
         unmatched_cells=sum(unmatched),
         infinite_metrics=compared.infinite_metrics,
         answer=answer,

@@ -106,7 +106,8 @@ class Footnote:
         label already gives it."""
         found: set[Mismatch] = set()
         for name in {*self.plot.layout.y} & {*metrics.names()}:
-            if rows := [cell.row for cell in self.plot.cells if name in cell.row]:
+            cells = self.plot.select_cells_showing(name)
+            if rows := [cell.row for cell in cells if name in cell.row]:
                 # The axis label already says if the measurement periods differ, or if a cost is
                 # partial, which means that its protocol was still sending when the count ended.
                 on_axis = {Mismatch.UNEQUAL_AVERAGING_PERIODS, Mismatch.TOTAL_AND_PARTIAL_COST}

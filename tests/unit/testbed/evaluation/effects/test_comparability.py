@@ -88,3 +88,28 @@ def test_seconds_have_no_ratio_if_a_chosen_round_paces_only_one_side(
     rows = [row("push", 9) | rounds, row("node", 9) | rounds | other]
     found = [*comparability.find_mismatches("seconds_to_all", rows)]
     assert found == ([] if is_comparable else [comparability.Mismatch.AUTOMATIC_ROUND_LENGTH])
+
+
+SINGLE, SATURATED = {"sources": "one"}, {"sources": "all"}
+STREAM = {"delivery_ratio": {"mean": 1}}
+DETECTOR = STREAM | {"only_detects": True}
+
+
+@pytest.mark.parametrize(
+    ("metric", "kinds", "is_comparable"),
+    [
+        ("traffic", (SINGLE, SATURATED), False),
+        ("traffic", (SINGLE, STREAM), False),
+        ("traffic", (STREAM, DETECTOR), False),
+        ("core_peak_mbit_per_second", (SINGLE, SATURATED), False),
+        ("residue", (SINGLE, SATURATED), False),
+        ("traffic", (STREAM, STREAM), True),
+        ("sent_bytes", (SINGLE, STREAM), True),
+        ("t_last", (SINGLE, STREAM), True),
+        ("core_packets_per_round", (SINGLE, SATURATED), True),
+    ],
+)
+def test_kinds_of_run_share_only_times_rates_and_costs_per_multicast(metric, kinds, is_comparable):
+    rows = [row("push", 9) | {metric: {"mean": 1}} | kind for kind in kinds]
+    mismatches = [*comparability.find_mismatches(metric, rows)]
+    assert (comparability.Mismatch.UNEQUAL_KINDS not in mismatches) == is_comparable

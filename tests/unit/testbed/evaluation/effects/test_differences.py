@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import math
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +21,7 @@ from testbed.reports.terminal import text_tables
 from testbed.summary.answer import group_comparison
 from tests import synthetic
 from tests.tiers import first_seeds
+from tests.unit.testbed.reports.plots.small_runs import on_hosts
 
 pytestmark = pytest.mark.long
 
@@ -236,7 +238,7 @@ def test_a_time_that_omits_missed_hosts_is_not_tested() -> None:
     )
     assert [row.tested for row in found.rows] == [False] * 3
     notes = text_tables.list_comparison_notes(found)
-    assert "rounds to last: no test where runs missed hosts" in notes
+    assert "rounds to last: no ratio or test where runs missed hosts" in notes
 
 
 def test_a_count_that_was_cut_short_on_one_side_is_not_tested(tmp_path: Path) -> None:
@@ -260,3 +262,35 @@ def test_an_open_difference_has_its_number_of_runs_only_in_the_data() -> None:
     assert any(row.more_runs for row in found.rows)
     assert {*text_tables.make_comparison_columns(found)[-1].cells} == {"open"}
     assert "more runs" not in run_page.comparison(found)
+
+
+def test_totals_of_different_kinds_of_run_get_no_ratio_or_test(tmp_path: Path) -> None:
+    common = {"protocols": "push", "nodes": 8, "seed": 1, "results": tmp_path, "plots": False}
+    load = testbed.simulate("core_load", rounds=30, **common)
+    spread = testbed.simulate("latency", repeats=10, **common)
+    groups = Group("a", load.tables), Group("b", spread.tables)
+    found = group_comparison.describe_groups(differences.compare_groups(*groups))
+    rows = {row.metric: row for row in found.rows}
+    assert not rows["traffic"].tested and math.isnan(rows["traffic"].ratio)
+    assert rows["core_packets_per_round"].tested  # a rate does not grow with a run's length
+    [effect] = [each for each in found.answer.effects if each["metric"] == "traffic"]
+    assert (effect["verdict"], effect["ratio"]) == ("none", None)
+    texts = text_tables.format_difference(rows["traffic"])
+    assert texts["ratio"] == texts["difference"] == ""
+    assert "no ratio or test where the figures come from different" in run_page.comparison(found)
+
+
+def test_the_page_names_the_paired_cells_and_gives_a_simulation_no_clock(tmp_path: Path) -> None:
+    common = {"seed": 1, "repeats": 3, "results": tmp_path, "plots": False}
+    one = testbed.simulate("latency", protocols="push", nodes=8, **common).tables
+    both = testbed.simulate("latency", protocols=["pull", "push"], nodes=[4, 8], **common).tables
+    emulated = on_hosts(both)
+    for cell in emulated.manifest["experiment"]["cells"]:
+        cell["run"]["clock"] = "skip"
+    groups = Group("a", one), Group("b", emulated)
+    found = group_comparison.describe_groups(differences.compare_groups(*groups))
+    page = run_page.comparison(found)
+    assert "evidence" in found.changed and "clock" not in found.changed
+    assert "<td>real</td>" not in page and "B: run in virtual time" in page
+    assert found.paired_cells == (("push, 8 hosts", "push, 8 hosts"),)
+    assert "<td>push, 8 hosts</td><td>push, 8 hosts</td>" in page
