@@ -37,7 +37,7 @@ from testbed.emulator import lab
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.network import Network
 from testbed.experiment.plan.orders import StartCommand
-from testbed.records.collector import agent_counts, read_traces
+from testbed.records.events import agent_counts, read_traces
 from topologies import two_subnets
 
 PAYLOAD_BYTES = 64

@@ -27,7 +27,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from agents.trace import DTYPE, Event
 from testbed.analysis import metrics
 from testbed.evaluation.rows import cell_summary
-from testbed.records import collector, run_directory, schema_checks
+from testbed.records import run_directory, schema_checks
+from testbed.records.events import agent_counts, read_events, select_deliveries
 from testbed.records.fidelity import health
 from testbed.records.fidelity.expected_lateness import without_expected_lateness
 from testbed.records.tables import COLUMNS, RunTables
@@ -84,14 +85,14 @@ def write_traces(folder: Path, events: int, kind: str) -> None:
 def collect(folder: Path) -> int:
     """From traces to the tables of a run directory."""
     runs = pd.read_parquet(folder / "runs.parquet")
-    collector.agent_counts(folder, {})
-    events, _ = collector.read_events(folder, runs)
+    agent_counts(folder, {})
+    events, _ = read_events(folder, runs)
     runs = health.void_runs(runs, without_expected_lateness(events, runs, {}, {}))
     hosts = pd.DataFrame(
         {"node": range(NODES), "name": "", "subnet": ["s1", "s2"] * (NODES // 2), "address": ""}
     )
     empty = {name: pd.DataFrame(columns=list(columns)) for name, columns in COLUMNS.items()}
-    tables = {"runs": runs, "events": events, "deliveries": collector.select_deliveries(events)}
+    tables = {"runs": runs, "events": events, "deliveries": select_deliveries(events)}
     whole = run_directory.RunDirectory(folder / "whole", folder)
     for name, table in (empty | tables | {"hosts": hosts.assign(boot=0)}).items():
         whole.write_table(name, table)

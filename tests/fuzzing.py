@@ -31,7 +31,15 @@ from testbed.errors import UsageError
 from testbed.evaluation.stored import result_tables
 from testbed.experiment import experiment_file
 from testbed.experiment.faults import weather
-from testbed.records import collector, schema_checks
+from testbed.records import schema_checks
+from testbed.records.events import (
+    count_datagrams,
+    join_trace_chunks,
+    make_events,
+    parse_trace,
+    read_traces,
+    select_deliveries,
+)
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import COLUMNS
 from testbed.records.upgrade import FORMAT
@@ -119,21 +127,21 @@ def _trace(data: bytes) -> None:
     assert len(reading.data) + reading.torn_bytes == len(data)
     for record in reading:
         assert isinstance(record.name, str)
-    _, _, torn = collector.read_traces(path.parent)
+    _, _, torn = read_traces(path.parent)
     assert torn >= (reading.torn_bytes > 0)
 
 
 def _events(inputs: Sequence[bytes]) -> None:
-    """Traces, each of a host of its own, as `collector.read_events` does it but for the files."""
+    """Traces, each of a host of its own, as `read_events` does it but for the files."""
     pieces = []
     for host, data in enumerate(inputs):
-        records, torn = collector.parse_trace(data)
+        records, torn = parse_trace(data)
         pieces.append((records, np.full(len(records), host, dtype=np.int32), torn))
-    records, hosts, _ = collector.join_trace_chunks(pieces)
-    events = collector.make_events(records, hosts, pd.Series({1: 0}))
+    records, hosts, _ = join_trace_chunks(pieces)
+    events = make_events(records, hosts, pd.Series({1: 0}))
     assert len(events) <= len(records)
-    collector.select_deliveries(events)
-    collector.count_datagrams(records, hosts, {})
+    select_deliveries(events)
+    count_datagrams(records, hosts, {})
 
 
 def _toml(data: bytes) -> None:

@@ -16,7 +16,7 @@ from testbed.experiment.plan import link_state, void_reasons
 from testbed.experiment.plan.orders import StartCommand
 from testbed.experiment.settings import RunSettings
 from testbed.live.saving.measurement import Measurement
-from testbed.records import collector
+from testbed.records.events import join_trace_chunks, make_events
 from testbed.records.fidelity import health
 from testbed.runner.emulation import late_runs
 from topologies.formats.wiring import abbreviate_distinct_names
@@ -84,10 +84,8 @@ def _tabulate_runs(runs: Sequence[Measurement]) -> tuple[pd.DataFrame, pd.DataFr
         }
         for each in runs
     )
-    records, hosts, _ = collector.join_trace_chunks(
-        piece for each in runs for piece in each.records
-    )
-    events = collector.make_events(records, hosts, table.set_index("run")["start_ns"])
+    records, hosts, _ = join_trace_chunks(piece for each in runs for piece in each.records)
+    events = make_events(records, hosts, table.set_index("run")["start_ns"])
     return health.void_runs(table, events), events
 
 

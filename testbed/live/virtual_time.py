@@ -24,7 +24,7 @@ lazy from testbed.live.changes import Change
 lazy from testbed.live.impairments import LinkImpairments
 lazy from testbed.live.saving import saved_cells
 lazy from testbed.live.saving.description import Description, apply_impairments
-lazy from testbed.records import collector
+lazy from testbed.records.events import Piece, join_trace_chunks, make_events
 lazy from testbed.verdicts import assumptions
 lazy from topologies.graph import Graph, Impairment
 
@@ -78,7 +78,7 @@ class GossipChecks:
         self._order, self._links, self._graph = order, links, graph
         self.has_limits = links.clock == "skip" and virtual_time.has_link_limits(graph)
         """Whether the links have rate or queue limits that the clock ignores."""
-        self._recent: list[collector.Piece] = []
+        self._recent: list[Piece] = []
         """Chunks of the agents' trace records. Each check for overload discards the records from
         before the previous half round."""
 
@@ -88,14 +88,14 @@ class GossipChecks:
             return explain(_USER_QUEUE)
         return explain(_find_protocol_need(self._order, self._links)) if change.impairments else ""
 
-    def add_records(self, piece: collector.Piece) -> None:
+    def add_records(self, piece: Piece) -> None:
         if self.has_limits:
             self._recent.append(piece)
 
     def explain_overload(self, now_ns: int) -> str:
         """Returns an error if the recent sends came near a link's limits, by the test that an
         experiment applies afterwards; otherwise ""."""
-        records, hosts, _ = collector.join_trace_chunks(self._recent)
+        records, hosts, _ = join_trace_chunks(self._recent)
         round_s = self._order.round_s
         half_round_ns = 1e9 * round_s / 2
         is_recent = records["time_ns"] // half_round_ns >= now_ns // half_round_ns - 1
@@ -105,7 +105,7 @@ class GossipChecks:
             return ""
         sent = records[is_send]
         sent["run"] = 1  # all runs share the links
-        events = collector.make_events(sent, hosts[is_send], pd.Series({1: 0}))
+        events = make_events(sent, hosts[is_send], pd.Series({1: 0}))
         sends = link_utilization.tabulate_sends(events, round_s)
         utilization = link_utilization.compute_use(sends, round_s, self._graph)
         problem = assumptions.describe_lack_of_capacity(utilization)

@@ -1,5 +1,5 @@
 """Makes the tables `routers` and `links`: the load of every router and of each direction of every
-link between routers.
+link between routers. It also makes the table `counters`, which has the readings of the core.
 
 A router's load is all that it forwards, also within its own subnets. A link's load is all that a
 router forwards to it, before any loss. A multicast counts once for each output.
@@ -7,7 +7,8 @@ router forwards to it, before any loss. A multicast counts once for each output.
 
 import math
 from collections.abc import Container, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from operator import attrgetter
 from typing import Any
 
 import numpy as np
@@ -75,6 +76,42 @@ def sum_traffic_counts(
     amounts = np.zeros((len(graph.places), 6), np.int64)
     amounts[[*sums]] = np.reshape([*sums.values()], (-1, 6))
     return amounts if with_own else amounts[:, :4]
+
+
+def make_counter_rows(
+    samples: Sequence[tuple[int, Sequence[Count]]], batch: int
+) -> list[dict[str, Any]]:
+    """Returns the rows of the table `counters` for one batch, from readings of the core's counters.
+
+    A counter that first appears in a later reading also gets a row with 0 at the first reading, so
+    that any two readings can be subtracted.
+    """
+    (first_ns, first_counts), *later_samples = samples
+    identify_counter = attrgetter("router", "input", "output", "type")
+    initial_counters = set(map(identify_counter, first_counts))
+    later_counts = {
+        identify_counter(count): count for _, counts in later_samples for count in counts
+    }
+    zero_counts = [
+        replace(count, packets=0, bytes=0)
+        for counter, count in later_counts.items()
+        if counter not in initial_counters
+    ]
+    return [
+        {
+            "batch": batch,
+            "time_ns": time_ns,
+            "router": count.router,
+            "level": 0,
+            "input": count.input,
+            "output": count.output,
+            "type": count.type,
+            "packets": count.packets,
+            "bytes": count.bytes,
+        }
+        for time_ns, counts in ((first_ns, [*first_counts, *zero_counts]), *later_samples)
+        for count in counts
+    ]
 
 
 def choose_reading_periods(periods: int, least: int = 1, runs: int = 1) -> list[int]:

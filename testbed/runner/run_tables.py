@@ -18,11 +18,15 @@ import pandas as pd
 from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.experiment import Cell
 from testbed.experiment.plan.replicates import Replicate
-from testbed.records import collector, load_series, loads
+from testbed.records import load_series, loads
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity.packet_counts import Count
 from testbed.records.tables import COLUMNS
 from topologies.graph import Graph
+
+_BATCH_COLUMNS = (
+    *("batch", "cell", "runs", "rounds", "core_packets", "first_run", "core_bytes", "idle"),
+)
 
 
 class RunTableBuffer:
@@ -115,7 +119,7 @@ class RunTableBuffer:
         """Records a network's hosts, and its `entries` for the manifest. `boot` is its serial
         number. The hosts are skipped if a checkpoint has them already."""
         if boot not in self._checkpointed_boots:
-            self.hosts.append(collector.make_host_table(graph).assign(boot=boot))
+            self.hosts.append(make_host_table(graph).assign(boot=boot))
             entries = {"graph": graph.name, "nodes": graph.nodes, **entries}
         self.network_entries.append({"boot": boot, **entries})
 
@@ -211,7 +215,7 @@ class RunTableBuffer:
         """Adds a new batch: its rows of `counters`, and a row of `batches` for each interval
         between two `samples`."""
         batch_number, has_core = self._get_last_batch_number() + 1, bool(cell.graph().cores)
-        self.samples += collector.make_counter_rows(samples, batch_number)
+        self.samples += loads.make_counter_rows(samples, batch_number)
         for (from_ns, before), (until_ns, after) in pairwise(samples):
             packets = sum(count.packets for count in after) - sum(count.packets for count in before)
             byte_count = sum(count.bytes for count in after) - sum(count.bytes for count in before)
@@ -231,9 +235,9 @@ class RunTableBuffer:
         """Returns the buffered tables that the emulator and the simulator build in the same way:
         the packet counts and, if there are new networks, `hosts`. The table `runs` says which runs
         are void (excluded from the analysis); their batches are marked void too."""
-        batches = pd.DataFrame(self.batches, columns=list(collector.BATCH_COLUMNS))
+        batches = pd.DataFrame(self.batches, columns=list(_BATCH_COLUMNS))
         tables = {
-            "counters": pd.DataFrame(self.samples, columns=list(collector.SAMPLE_COLUMNS)),
+            "counters": pd.DataFrame(self.samples, columns=list(COLUMNS["counters"])),
             "batches": mark_void_batches(batches, runs),
             **loads.make_tables(self._loads),
         }
@@ -247,6 +251,18 @@ class RunTableBuffer:
                 columns[name] = np.concatenate([each[name] for each in self._router_series])
             tables["router_timeline"] = pd.DataFrame(columns, copy=False)
         return tables
+
+
+def make_host_table(graph: Graph) -> pd.DataFrame:
+    """Returns the table `hosts` of a network."""
+    return pd.DataFrame(
+        {
+            "node": [host.node for host in graph.hosts],
+            "name": [host.name for host in graph.hosts],
+            "subnet": [host.subnet for host in graph.hosts],
+            "address": [str(host.address) for host in graph.hosts],
+        }
+    )
 
 
 def is_read_each_round(cell: Cell) -> bool:

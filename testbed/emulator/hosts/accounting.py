@@ -23,7 +23,7 @@ from testbed.emulator.routing import neighbour_tables
 from testbed.emulator.routing.multicast import Multicast
 from testbed.emulator.shaping import Shaper
 from testbed.experiment.plan.void_reasons import summarize_errors
-from testbed.records.collector import agent_counts
+from testbed.records.events import agent_counts
 from testbed.records.fidelity import achieved_loss, conservation
 from testbed.records.fidelity.packet_counts import KernelCounts
 from testbed.records.fidelity.unplanned_loss import UnplannedLoss

@@ -9,9 +9,8 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from itertools import groupby, pairwise
 
-from testbed.live.monitor import select_records_between
 from testbed.live.saving.measurement import Measurement
-from testbed.records import collector
+from testbed.records.events import join_trace_chunks, select_records_between
 
 
 def has_overlap(measured: Measurement, stored: Collection[Sequence[int]]) -> bool:
@@ -48,7 +47,7 @@ def _cut_load(measured: Measurement, first: int, last: int) -> Measurement:
     since_ns, until_ns = measured.loads[first][0], measured.loads[last][0]
     shift_ns = since_ns - measured.loads[0][0]
     # Each host has a delivery at the start of a saturated run, so these move with the start.
-    records, hosts, _ = collector.join_trace_chunks(measured.records)
+    records, hosts, _ = join_trace_chunks(measured.records)
     at_start = records["time_ns"] == measured.start_ns
     deliveries = records[at_start]
     deliveries["time_ns"] += shift_ns

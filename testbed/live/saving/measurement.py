@@ -11,7 +11,8 @@ from testbed.live.saving.load import Load
 from testbed.live.saving.loss_periods import LossPeriod
 from testbed.live.saving.recorded_faults import RecordedFaults
 from testbed.live.saving.recorder import Recording
-from testbed.records import collector, load_series
+from testbed.records import load_series
+from testbed.records.events import Piece
 from testbed.records.fidelity.expected_lateness import Window
 
 type RunKey = tuple[str, int, str, int]
@@ -41,7 +42,7 @@ class Measurement:
     faults: RecordedFaults
     start_ns: int
     stop_ns: int
-    records: Sequence[collector.Piece]
+    records: Sequence[Piece]
     """The agents' trace records, in chunks."""
     loads: Sequence[tuple[int, Load]]
     """Pairs of a time on the agents' clock and the counts then. Empty if the counters could not

@@ -28,13 +28,14 @@ from testbed.experiment.probes import protocol_traits
 from testbed.experiment.programs import catalog
 from testbed.experiment.settings import MAX_HORIZON_ROUNDS, RunSettings, gossips_forever
 from testbed.live import notices, pace
-from testbed.live.monitor import MAX_RECORDS, SILENT_ROUNDS, Run, select_records_between
+from testbed.live.monitor import MAX_RECORDS, SILENT_ROUNDS, Run
 from testbed.live.run_controller import RunController
 from testbed.live.samples import Sample
 from testbed.live.saving import recorded_faults, saved_cells
 from testbed.live.saving.description import Description
 from testbed.live.saving.measurement import Measurement
-from testbed.records import collector, load_series, provenance
+from testbed.records import load_series, provenance
+from testbed.records.events import RECORD, join_trace_chunks, select_records_between
 from testbed.records.fidelity import health
 from topologies.formats.wiring import abbreviate_distinct_names
 
@@ -321,7 +322,7 @@ class Measurer:
         first, last = samples[0], samples[-1]
         settings = self._saturated_settings
         hosts = np.array(sorted(run.alive), np.int32)
-        deliveries = np.zeros(len(hosts), collector.RECORD)
+        deliveries = np.zeros(len(hosts), RECORD)
         deliveries["time_ns"], deliveries["event"] = first.time_ns - round_ns, Event.deliver
         deliveries["origin"], deliveries["peer"], deliveries["parent"] = (
             run.order.sources[0],
@@ -405,7 +406,7 @@ def _describe_overdue_rounds(runs: Sequence[Run], last: Sample) -> str:
     """Returns a reason to void the runs if too many packets were sent too late to be counted in
     the sample `last`; otherwise "". The test uses the 99th percentile of the lateness of the rounds
     that were due before that sample. A round that also started before it counts as on time."""
-    records, *_ = collector.join_trace_chunks(piece for run in runs for piece in run.records)
+    records, *_ = join_trace_chunks(piece for run in runs for piece in run.records)
     # A tick is the start of a host's round, and its `value` is its lateness in ns.
     due = records["time_ns"] - records["value"] <= last.time_ns
     if not len(ticks := records[due & (records["event"] == Event.tick)]):

@@ -49,13 +49,13 @@ from testbed.live.saving.measurement import Measurement, RunKey
 from testbed.live.saving.script_id import SCRIPT_ID
 from testbed.records import (
     atomic_files,
-    collector,
     loads,
     run_directory,
     schema_checks,
     unfinished,
 )
 from testbed.records.checkpoints import Checkpoints
+from testbed.records.events import Piece, join_trace_chunks, make_events, select_deliveries
 from testbed.records.fidelity import health
 from testbed.records.fidelity.balance import NOT_CHECKED
 from testbed.records.fidelity.expected_lateness import Window
@@ -416,7 +416,7 @@ class _NewRuns(RunTableBuffer):
         number. An interval may overlap several runs, but is stored only once."""
         stored = checkpoints.joined("boots")
         self._used_periods = {at_ns for boot in stored for at_ns in boot.get("loss_periods_ns", ())}
-        self._records: list[collector.Piece] = []
+        self._records: list[Piece] = []
         self._restarts: dict[int, Sequence[Window]] = {}
         self._disconnected: dict[int, frozenset[int]] = {}
         """The hosts whose link went down, by run number."""
@@ -455,7 +455,7 @@ class _NewRuns(RunTableBuffer):
         link_failures = (step for step in timeline.steps if step.do == "down")
         self._disconnected[run] = frozenset(node for step in link_failures for node in step.nodes)
         self._restarts[run] = measured.restarts
-        records, hosts, _ = collector.join_trace_chunks(measured.records)
+        records, hosts, _ = join_trace_chunks(measured.records)
         records["run"] = run
         self._records.append((records, hosts, 0))
         if measured.loads:
@@ -509,9 +509,9 @@ class _NewRuns(RunTableBuffer):
                 "loss_periods_ns": [each.ended_ns for each in periods],
             }
             self.network_entries.append(entry)
-        records, hosts, _ = collector.join_trace_chunks(self._records)
+        records, hosts, _ = join_trace_chunks(self._records)
         starts_ns = pd.Series({each.order.run: each.start_ns for each in self.replicates})
-        events = collector.make_events(records, hosts, starts_ns)
+        events = make_events(records, hosts, starts_ns)
         self._check_ignored_limits(events)
         runs = void_checks.make_run_table(
             self.replicates,
@@ -526,7 +526,7 @@ class _NewRuns(RunTableBuffer):
         tables |= {
             "runs": runs,
             "events": events,
-            "deliveries": collector.select_deliveries(events),
+            "deliveries": select_deliveries(events),
         }
         self._write_checkpoint(message_types.renumber_types(experiment, tables), self._run, ())
         return runs

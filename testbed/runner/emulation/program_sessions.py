@@ -27,7 +27,8 @@ from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import Program
 from testbed.progress import Progress
-from testbed.records import atomic_files, collector, unfinished
+from testbed.records import atomic_files, unfinished
+from testbed.records.events import make_empty_events
 from testbed.runner.emulation.duration import expected_s
 from testbed.runner.emulation.tables import EmulationTables, NetworkResults
 
@@ -213,7 +214,7 @@ class ProgramSessions:
                 tables.replicates += batch.replicates
             self._progress.advance(expected_s(cell))
         tables.add_network(boot, cells[0].graph())
-        tables.pending.events.append(collector.make_empty_events())
+        tables.pending.events.append(make_empty_events())
 
 
 def explain_missing_reports(program: Program, is_impaired: bool) -> str:

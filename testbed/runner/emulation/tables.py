@@ -18,8 +18,8 @@ from testbed.analysis.queries import notes
 from testbed.experiment import Cell
 from testbed.experiment.plan.replicates import Replicate
 from testbed.experiment.programs.note_names import ONLY_DETECTS, UNREPORTED
-from testbed.records import collector
 from testbed.records.checkpoints import Checkpoints
+from testbed.records.events import read_events
 from testbed.records.fidelity.expected_lateness import Window
 from testbed.records.fidelity.health import Pressure
 from testbed.runner import void_checks
@@ -101,7 +101,7 @@ class EmulationTables(RunTableBuffer):
         buffered_rows = [replicate.row() for replicate in self.replicates if replicate.boot == boot]
         checkpointed_runs = (tables["runs"] for tables in self.network.checkpointed_tables.values())
         runs = pd.concat([*checkpointed_runs, pd.DataFrame(buffered_rows)])
-        events, torn_records = collector.read_events(trace, runs, self.network.trace_offsets)
+        events, torn_records = read_events(trace, runs, self.network.trace_offsets)
         self.network.has_reports |= has_reports(events)
         self.pending.events.append(events)
         self.pending.torn_records += torn_records

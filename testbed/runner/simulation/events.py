@@ -23,10 +23,12 @@ from testbed.experiment.plan.batches import Batch, batches, make_saturated_batch
 from testbed.experiment.plan.replicates import Replicate, replicates
 from testbed.experiment.programs import catalog
 from testbed.progress import Progress
-from testbed.records import collector, loads
+from testbed.records import loads
 from testbed.records.checkpoints import Checkpoints
+from testbed.records.events import concatenate_records, make_events, select_deliveries
 from testbed.records.tables import RunTables
 from testbed.runner import manifest_entries, message_types, void_checks
+from testbed.runner.run_tables import make_host_table
 from testbed.runner.simulation import shared_state
 from testbed.runner.simulation.costs import (
     PART_EVENTS,
@@ -223,7 +225,7 @@ class EventSimulation(Workloads):
     def _make_thin_tables(self, network: Network) -> dict[str, pd.DataFrame]:
         """Returns the tables of the latest runs, with their metrics in place of their events."""
         last, tables = self.replicates[-1], self._make_tables()
-        hosts = collector.make_host_table(network.graph).assign(boot=last.boot)
+        hosts = make_host_table(network.graph).assign(boot=last.boot)
         known = {"experiment": {"cells": [asdict(last.cell)]}, "timelines": self.timelines}
         known |= manifest_entries.describe_message_types(self.experiment)
         known["failure_detectors"] = self.checkpoints.header.get("failure_detectors", ())
@@ -242,13 +244,13 @@ class EventSimulation(Workloads):
 
     def _make_tables(self) -> dict[str, pd.DataFrame]:
         start_ns = pd.Series({each.order.run: each.start_ns for each in self.replicates})
-        records = collector.concatenate_records(self._records)
-        events = collector.make_events(records, np.concatenate(self._at), start_ns)
+        records = concatenate_records(self._records)
+        events = make_events(records, np.concatenate(self._at), start_ns)
         runs = void_checks.make_run_table(self.replicates, events, is_simulated=True)
         found = {
             **self.shared_tables(runs),
             "runs": runs,
             "events": events,
-            "deliveries": collector.select_deliveries(events),
+            "deliveries": select_deliveries(events),
         }
         return message_types.renumber_types(self.experiment, found)

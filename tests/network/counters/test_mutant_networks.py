@@ -11,7 +11,7 @@ import pytest
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.kernel.nft import Nft
 from testbed.experiment.plan.orders import StartCommand
-from testbed.records.collector import agent_counts
+from testbed.records.events import agent_counts
 from testbed.records.fidelity.packet_counts import AgentCounts
 from topologies import two_subnets
 

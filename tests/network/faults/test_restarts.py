@@ -11,7 +11,7 @@ import pytest
 
 from testbed.emulator.hosts.session import Session
 from testbed.experiment.plan.orders import StartCommand
-from testbed.records import collector
+from testbed.records.events import read_events
 from topologies import two_subnets
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -66,7 +66,7 @@ class Keeper(Protocol):
 
 def events(folder: Path, order: StartCommand, start_ns: int) -> pd.DataFrame:
     runs = pd.DataFrame([{"run": order.run, "start_ns": start_ns}])
-    found, torn = collector.read_events(folder, runs)
+    found, torn = read_events(folder, runs)
     assert torn == 0
     return found[found["run"] == order.run]
 

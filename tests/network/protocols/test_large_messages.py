@@ -15,7 +15,7 @@ from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping import backend_choice, path_queues
 from testbed.emulator.shaping.nfqueue import Nfqueue
 from testbed.experiment.plan.orders import StartCommand
-from testbed.records import collector
+from testbed.records.events import read_events
 from tests.network.simulator_agreement.test_wide_area import both
 from topologies import two_subnets
 
@@ -50,7 +50,7 @@ def test_copies_of_a_large_message_leave_in_turn_and_are_checked(
         start_ns = spread(session, 4, check_ms=200)
         report = session.finish()
     assert report.errors == []
-    events, _ = collector.read_events(tmp_path, pd.DataFrame({"run": [1], "start_ns": [start_ns]}))
+    events, _ = read_events(tmp_path, pd.DataFrame({"run": [1], "start_ns": [start_ns]}))
     sent, received = (events[events["event"] == kind] for kind in ("send", "receive"))
     assert list(map(packets, sent["bytes"])) == list(map(packets, received["bytes"])) == [75] * 3
     assert report.facts["datagrams"] == 3 * 75

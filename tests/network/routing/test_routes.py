@@ -20,7 +20,7 @@ from testbed.emulator.hosts.session import Session
 from testbed.emulator.network import Network
 from testbed.emulator.routing.detours import Detours
 from testbed.experiment.plan.orders import StartCommand
-from testbed.records import collector
+from testbed.records.events import read_events
 from testbed.records.loads import sum_traffic_counts
 from testbed.simulator.events import unicast_paths
 from tests import meshes
@@ -61,7 +61,7 @@ def test_link_counts_of_a_fat_tree_match_the_senders_traces(tmp_path):
         counted, (_, core) = on_links(session.counters, graph), session.sample_core()
         if dump:
             assert dump.stop().total() == counted[link.upper, link.lower] > 0
-    events, _ = collector.read_events(trace, pd.DataFrame({"run": [1], "start_ns": [0]}))
+    events, _ = read_events(trace, pd.DataFrame({"run": [1], "start_ns": [0]}))
     sends = events[events["event"] == "send"]
     paths = [graph.path(a, b) for a, b in zip(sends["host"], sends["peer"], strict=True)]
     assert counted == Counter(way for path in paths for way in pairwise(path))

@@ -11,7 +11,7 @@ import pytest
 from agents.parts.buffer import AGE_AT_LOSS, DUPLICATES, INVERSIONS
 from testbed.analysis import metrics
 from testbed.analysis.queries import notes
-from testbed.records import collector
+from testbed.records.events import make_events
 from testbed.simulator.events.trace_recorder import NOTE, Recorder, note
 from tests.synthetic import noted
 
@@ -22,7 +22,7 @@ def test_a_note_of_a_trace_is_found_by_its_name_with_host_and_value() -> None:
     recorder = Recorder(run=1)
     for name, value in NOTED:
         recorder.flat.extend((5, 2, NOTE, -1, 0, note(name, value)))
-    events = collector.make_events(*recorder.finish(), pd.Series([0], index=[1]))
+    events = make_events(*recorder.finish(), pd.Series([0], index=[1]))
     found = notes.named(events, AGE_AT_LOSS)
     assert found[["run", "host", "value"]].to_numpy().tolist() == [[1, 2, 4.0], [1, 2, 7.0]]
 

@@ -12,7 +12,7 @@ import pytest
 from agents.runtime.shared_trace import DTYPE, SharedTrace
 from agents.trace import Event
 from testbed.emulator.programs.deliveries import Multicast, Runs
-from testbed.records import collector
+from testbed.records.events import read_events
 from testbed.runner.emulation.program_sessions import explain_missing_reports
 from testbed.runner.emulation.tables import has_reports
 
@@ -131,7 +131,7 @@ def test_a_credited_source_does_not_hide_that_no_line_matches(tmp_path: Path, ma
     told.runs.deliver(1, told.multicast.id if matches else "other", 50)
     told.runs.end([1])
     assert told.events(Event.deliver)
-    events, _ = collector.read_events(tmp_path, pd.DataFrame({"run": [1], "start_ns": [0]}))
+    events, _ = read_events(tmp_path, pd.DataFrame({"run": [1], "start_ns": [0]}))
     assert has_reports(events) == matches
 
 

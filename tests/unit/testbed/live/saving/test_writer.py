@@ -13,7 +13,7 @@ from testbed.live.saving import writer
 from testbed.live.saving.description import Description
 from testbed.live.saving.measurement import Measurement
 from testbed.live.saving.recorded_faults import convert_to_faults
-from testbed.records import collector
+from testbed.records.events import RECORD
 from testbed.runner import endless_load
 from topologies import catalog
 
@@ -36,7 +36,7 @@ def test_the_load_of_an_endless_echo_is_saved_as_void(tmp_path, monkeypatch) -> 
     (path := tmp_path / "echo.py").write_text(ECHO)
     graph, stop_ns = catalog.build("two_subnets", hosts=4), 600_000_000
     order = gossip_settings.make_order(str(path), graph.nodes, {"seed": 1})
-    records = np.zeros(100, collector.RECORD)
+    records = np.zeros(100, RECORD)
     records["event"] = [Event.tick, *[Event.send] * 99]
     measured = Measurement(
         title="the core load",

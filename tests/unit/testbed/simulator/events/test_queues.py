@@ -12,7 +12,7 @@ import pytest
 from agents import large_messages, registry
 from agents.api import Actions, Deliver, Message, NodeId, Protocol, Send
 from agents.protocols.gossipsub import GossipsubData, GossipsubDontWant
-from testbed.records import collector
+from testbed.records.events import make_events
 from testbed.simulator.events import queues
 from testbed.simulator.events.engine import Simulation, StandstillError
 from testbed.simulator.events.unicast_paths import Network
@@ -73,7 +73,7 @@ def start(graph: Graph, protocol: Any = Direct, options: Any = (), **run: Any) -
 def events(simulation: Simulation, kind: str, seconds: float = 60) -> pd.DataFrame:
     simulation.advance(round(seconds * 1e9))
     assert simulation.failures == []
-    found = collector.make_events(*simulation.recorder.finish(), pd.Series({0: 0}))
+    found = make_events(*simulation.recorder.finish(), pd.Series({0: 0}))
     return found[found["event"] == kind]
 
 

@@ -1,14 +1,11 @@
-"""Builds the tables of a run directory from agent traces and router counters.
+"""Builds the tables `events` and `deliveries` from the agents' traces.
 
 A trace is an agent's binary log: a record for each round, send, receipt and delivery. Start reading
 at `read_events`, which merges all traces into one table. `select_deliveries` extracts the time at
-which each host received the multicast, and `make_counter_rows` converts the core router's counters
-into table rows.
+which each host received the multicast.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
-from operator import attrgetter
 from pathlib import Path
 from typing import Any
 
@@ -20,9 +17,8 @@ from agents import trace
 from agents.runtime import shared_trace
 from agents.trace import Event
 from testbed.records.fidelity.agent_datagrams import select_datagrams
-from testbed.records.fidelity.packet_counts import AgentCounts, Count
+from testbed.records.fidelity.packet_counts import AgentCounts
 from testbed.records.tables import COLUMNS
-from topologies.graph import Graph
 
 RECORD = np.dtype(trace.DTYPE)
 """The layout of one record in an agent's trace."""
@@ -30,11 +26,6 @@ JOURNAL = np.dtype(shared_trace.DTYPE)
 """The layout of a record in a trace that several agents share: a `RECORD` and its node."""
 EVENTS = [event.name for event in Event]
 """The names of the kinds of event. A record stores the index in this list, plus 1."""
-SAMPLE_COLUMNS = COLUMNS["counters"]
-"""The columns of the table `counters`, which has the readings of the core's packet counters."""
-BATCH_COLUMNS = (
-    *("batch", "cell", "runs", "rounds", "core_packets", "first_run", "core_bytes", "idle"),
-)
 
 
 def parse_trace(data: bytes) -> tuple[npt.NDArray[Any], int]:
@@ -121,6 +112,15 @@ def concatenate_records(parts: Iterable[npt.NDArray[Any]]) -> npt.NDArray[Any]:
     return np.concatenate([part.view(np.uint8) for part in parts]).view(RECORD)
 
 
+def select_records_between(pieces: Sequence[Piece], from_ns: int, to_ns: int) -> list[Piece]:
+    """Returns the records after `from_ns`, up to and including `to_ns`."""
+    return [
+        (records, hosts, torn) if within.all() else (records[within], hosts[within], torn)
+        for records, hosts, torn in pieces
+        if (within := (from_ns < records["time_ns"]) & (records["time_ns"] <= to_ns)).any()
+    ]
+
+
 def read_events(
     folder: Path, runs: pd.DataFrame, read: dict[Path, int] | None = None
 ) -> tuple[pd.DataFrame, int]:
@@ -193,54 +193,6 @@ def count_datagrams(
         )
         for node in range(node_count)
     }
-
-
-def make_counter_rows(
-    samples: Sequence[tuple[int, Sequence[Count]]], batch: int
-) -> list[dict[str, Any]]:
-    """Returns the rows of the table `counters` for one batch, from readings of the core's counters.
-
-    A counter that first appears in a later reading also gets a row with 0 at the first reading, so
-    that any two readings can be subtracted.
-    """
-    (first_ns, first_counts), *later_samples = samples
-    identify_counter = attrgetter("router", "input", "output", "type")
-    initial_counters = set(map(identify_counter, first_counts))
-    later_counts = {
-        identify_counter(count): count for _, counts in later_samples for count in counts
-    }
-    zero_counts = [
-        replace(count, packets=0, bytes=0)
-        for counter, count in later_counts.items()
-        if counter not in initial_counters
-    ]
-    return [
-        {
-            "batch": batch,
-            "time_ns": time_ns,
-            "router": count.router,
-            "level": 0,
-            "input": count.input,
-            "output": count.output,
-            "type": count.type,
-            "packets": count.packets,
-            "bytes": count.bytes,
-        }
-        for time_ns, counts in ((first_ns, [*first_counts, *zero_counts]), *later_samples)
-        for count in counts
-    ]
-
-
-def make_host_table(graph: Graph) -> pd.DataFrame:
-    """Returns the table `hosts` of a network."""
-    return pd.DataFrame(
-        {
-            "node": [host.node for host in graph.hosts],
-            "name": [host.name for host in graph.hosts],
-            "subnet": [host.subnet for host in graph.hosts],
-            "address": [str(host.address) for host in graph.hosts],
-        }
-    )
 
 
 def make_events(
