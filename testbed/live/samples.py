@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from numpy.typing import NDArray
 
-from testbed.live.saving.load import Load
+from testbed.collector.snapshots import Load
 from testbed.records import load_series
 
 RECENT_SAMPLES = 1000

@@ -10,7 +10,8 @@ from types import SimpleNamespace
 from typing import Any
 
 from agents.address_table import PORT
-from testbed.emulator.counters.by_run import RouterReading, RunCounters
+from testbed.collector.reader import Collector
+from testbed.emulator.counters.by_run import RunCounters
 from testbed.emulator.counters.program_ports import PortCounters
 from testbed.emulator.counters.routers import Counters
 from testbed.emulator.counters.switch_ports import SwitchCounter
@@ -28,7 +29,6 @@ from testbed.emulator.shaping import Shaper
 from testbed.errors import UsageError
 from testbed.experiment.plan.orders import StartCommand
 from testbed.live.layout import Layout
-from testbed.records.fidelity.packet_counts import Count
 from topologies.formats.wiring import abbreviate_distinct_names
 
 
@@ -74,7 +74,7 @@ class LiveSession(Session):
         if self.program is None:
             self._check_ports()
         self.shaping = Shaper(self.net, None, [])  # a no-op, as the network shapes its own links
-        self._switches: list[SwitchCounter] = []
+        switches: list[SwitchCounter] = []
         nodes: Any = self.net
         if sides is not None:
             subnet_by_address = self.layout.subnet_by_address or {}
@@ -88,7 +88,7 @@ class LiveSession(Session):
                     name, open_netns(nodes[name]), sides[name], attached, bool(self.program)
                 )
                 stack.callback(counter.close)
-                self._switches.append(counter)
+                switches.append(counter)
             sides = {name: sides[name] for name in self.routers}
             nodes = {name: SimpleNamespace(netns=open_netns(nodes[name])) for name in sides}
         if self.program is None:
@@ -97,10 +97,11 @@ class LiveSession(Session):
             ports = self.program.all_ports(len(self._host_names))
             self.counters = PortCounters(nodes, graph, ports, sides)
         stack.callback(self.counters.close)
-        if self.program is None and not self._switches:
+        if self.program is None and not switches:
             multicast = self._uses_ip_multicast
             self.run_counters = RunCounters(nodes, graph, sides=sides, multicast=multicast)
             stack.callback(self.run_counters.close)
+        self.collector = Collector(self, graph, self.routers, switches)
         if self._uses_ip_multicast and self.routers:  # switches flood multicasts by themselves
             if len(self.routers) < len(graph.routers):
                 raise UsageError(
@@ -134,10 +135,6 @@ class LiveSession(Session):
     def _record_infection(self, report: dict[str, Any]) -> None:
         self.arrivals_ns[report["run"]].setdefault(report["node"], report["at_ns"])
 
-    def read_counters(self) -> list[Count]:
-        counts = [count for name in self.routers for count in self.counters.read(name)]
-        return counts + [count for switch in self._switches for count in switch.read()]
-
     def read_hosts(self) -> dict[str, tuple[snmp.Counts, int]]:
         """Returns each host's IP and UDP statistics, and the bytes that wait in its agent's
         socket, by host name."""
@@ -167,10 +164,3 @@ class LiveSession(Session):
             f"{routers}: the set of counters is full or was changed, so packets are missing from "
             "the counts; stop all rumors, which resets it"
         )
-
-    def read_by_run(self) -> dict[str, RouterReading] | None:
-        """Reads each router's per-run counters. Returns None for an external program or if switches
-        count packets, because those counters cannot tell runs apart."""
-        if self.run_counters is None:
-            return None
-        return {name: self.run_counters.take_reading(name) for name in self.routers}

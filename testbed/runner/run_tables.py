@@ -23,6 +23,7 @@ from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity.packet_counts import Count
 from testbed.records.tables import COLUMNS
 from topologies.graph import Graph
+lazy from testbed.collector.rows import Traffic
 
 _BATCH_COLUMNS = (
     *("batch", "cell", "runs", "rounds", "core_packets", "first_run", "core_bytes", "idle"),
@@ -123,6 +124,12 @@ class RunTableBuffer:
             entries = {"graph": graph.name, "nodes": graph.nodes, **entries}
         self.network_entries.append({"boot": boot, **entries})
 
+    def add_traffic(self, replicates: Sequence[Replicate], traffic: Traffic) -> None:
+        """Records the collector's counts for one batch of runs."""
+        self.add_batch(replicates, traffic.core_samples, traffic.busy_ns)
+        for period in traffic.periods:
+            self.add_load(replicates, *period)
+
     def add_batch(
         self,
         replicates: Sequence[Replicate],
@@ -179,28 +186,21 @@ class RunTableBuffer:
         run."""
         self._add_counts(cell, round_s, samples, None, {"runs": 1, "first_run": 0, "idle": True})
 
-    def add_program(
-        self,
-        cell: Cell,
-        replicates: Sequence[Replicate],
-        samples: Sequence[tuple[int, Sequence[Count]]],
-        amounts: Sequence[loads.TrafficCounts],
-    ) -> None:
-        """Records the packet counts for one batch of an external program's runs.
+    def add_program(self, cell: Cell, replicates: Sequence[Replicate], traffic: Traffic) -> None:
+        """Records the collector's counts for one batch of an external program's runs.
 
-        `samples` are readings of the core's counters, and `amounts` has the traffic of all routers
-        and links between each two readings. The first interval contains the runs; later ones
-        contain the traffic that follows them. Each interval's length is divided equally among the
-        runs. With no `replicates`, the counts are the program's idle traffic.
+        The first period contains the runs; later ones contain the traffic that follows them. Each
+        period's length is divided equally among the runs. With no `replicates`, the counts are the
+        program's idle traffic.
         """
         if replicates:
-            self.add_batch(replicates, samples)
+            self.add_batch(replicates, traffic.core_samples)
         else:
-            self.add_idle_traffic(cell, cell.run.planned_round_s, samples)
-        for interval, row in enumerate(self.batches[-len(amounts) :]):
+            self.add_idle_traffic(cell, cell.run.planned_round_s, traffic.core_samples)
+        for period, row in zip(traffic.periods, self.batches[-len(traffic.periods) :], strict=True):
             rounds = row["rounds"]
             self._loads.append(
-                loads.Measurement(cell, row["batch"], interval, rounds, amounts[interval])
+                loads.Measurement(cell, row["batch"], period.last_interval, rounds, period.amounts)
             )
             row["rounds"] = rounds / row["runs"]
 

@@ -3,11 +3,11 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from testbed.collector.rows import TimedLoad
 from testbed.experiment.plan.orders import StartCommand
 from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.settings import RunSettings
 from testbed.live.saving.description import Description
-from testbed.live.saving.load import Load
 from testbed.live.saving.loss_periods import LossPeriod
 from testbed.live.saving.recorded_faults import RecordedFaults
 from testbed.live.saving.recorder import Recording
@@ -44,7 +44,7 @@ class Measurement:
     stop_ns: int
     records: Sequence[Piece]
     """The agents' trace records, in chunks."""
-    loads: Sequence[tuple[int, Load]]
+    loads: Sequence[TimedLoad]
     """Pairs of a time on the agents' clock and the counts then. Empty if the counters could not
     tell this run from another."""
     counter_rows: Mapping[tuple[str, str], int]

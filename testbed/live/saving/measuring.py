@@ -20,6 +20,7 @@ from typing import NamedTuple
 import numpy as np
 
 from agents.trace import Event
+from testbed.collector import rows
 from testbed.errors import TestbedError
 from testbed.experiment import Cell
 from testbed.experiment.plan import void_reasons
@@ -397,9 +398,7 @@ class Measurer:
 
 
 def _make_series(run: Run, samples: Sequence[Sample], start_ns: int) -> list[load_series.Reading]:
-    return [
-        load_series.sum_counts(each.time_ns - start_ns, run.load(each).core) for each in samples
-    ]
+    return rows.make_series([(each.time_ns - start_ns, run.load(each)) for each in samples])
 
 
 def _describe_overdue_rounds(runs: Sequence[Run], last: Sample) -> str:

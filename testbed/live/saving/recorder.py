@@ -13,8 +13,8 @@ from typing import NamedTuple
 lazy import numpy as np
 lazy from numpy.typing import NDArray
 
+lazy from testbed.collector.snapshots import Load
 lazy from testbed.live.changes import Change
-lazy from testbed.live.saving.load import Load
 lazy from testbed.records import load_series
 lazy from topologies.graph import Graph
 

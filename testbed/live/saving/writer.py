@@ -21,7 +21,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from functools import cache
-from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -30,6 +29,7 @@ import pandas as pd
 
 from testbed import claims as known_claims
 from testbed.api import Result, call_arguments, class_source
+from testbed.collector.rows import renumber_places, tabulate_periods
 from testbed.emulator.shaping.measured_loss import sum_counts
 from testbed.errors import Notice, UsageError
 from testbed.experiment import Cell, Experiment
@@ -462,28 +462,14 @@ class _NewRuns(RunTableBuffer):
             self._add_loads(measured, replicate)
 
     def _add_loads(self, measured: Measurement, run: Replicate) -> None:
-        readings = measured.loads
-        self.add_batch([run], [(at_ns - run.start_ns, load.core) for at_ns, load in readings])
+        readings = [(time_ns - run.start_ns, load) for time_ns, load in measured.loads]
+        traffic = tabulate_periods(readings, loads.choose_reading_periods(len(readings) - 1))
+        # Routers and links without counters get -1, and `write` omits them.
+        graph = run.cell.graph()
+        self.add_traffic(
+            [run], renumber_places(traffic, graph, measured.counter_rows, measured.bridges)
+        )
         self.add_series(run, measured.series)
-        # A link is stored only if both of its directions have counters.
-        counter_rows = {
-            ends: row
-            for ends, row in measured.counter_rows.items()
-            if ends[::-1] in measured.counter_rows
-        }
-        # The graph's `places` are its routers and link directions, in the order of the table.
-        rows = np.array([counter_rows.get(ends, -1) for ends in run.cell.graph().places])
-        # `measured.bridges` are the switches whose counters do not record a packet's origin.
-        bridges = [
-            row for name, row in run.cell.graph().numbers.items() if name in measured.bridges
-        ]
-        for first, last in pairwise(loads.choose_reading_periods(len(readings) - 1)):
-            (from_ns, before), (until_ns, after) = readings[first], readings[last]
-            # `amounts` has the packets and bytes of each router and link. Those without counters
-            # get -1, and `write` omits them.
-            amounts = np.where(rows[:, None] < 0, -1, (after.amounts - before.amounts)[rows])
-            amounts[bridges, 4:] = -1  # these columns depend on where a packet came from
-            self.add_load([run], amounts, until_ns - from_ns, last - 1)
 
     def _check_ignored_limits(self, events: pd.DataFrame) -> None:
         """Voids the runs in virtual time that came near a link's rate or queue limit, because

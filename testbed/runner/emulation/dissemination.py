@@ -142,10 +142,7 @@ class Dissemination:
                 rounds = (self._session.now_ns() - run.replicate.start_ns) / self._round_ns
                 self._progress.reached(number, len(run.infected), self._node_count, rounds)
         self._meter.read_if_due(self.fault_injector.next_s - self.fault_injector.seconds())
-        # The live progress display shows the core's load.
-        if self._progress.wants_core():
-            _, counts = self._session.sample_core()
-            self._progress.report_core_packets(sum(count.packets for count in counts))
+        self._meter.show_core_load(self._progress)
         for death in self._session.deaths():
             for run in self._active_runs.values():
                 run.replicate.reasons.append(death)

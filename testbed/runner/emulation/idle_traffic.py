@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 import numpy as np
 
 from testbed.analysis.stats.idle_rate import IdleRate
-from testbed.runner.emulation.load_meter import Snapshot
+from testbed.collector.snapshots import Snapshot
 
 IDLE_STEPS = 5
 """The number of steps in which the idle traffic is measured. A program counts as done after the

@@ -197,9 +197,7 @@ class VirtualTimeRun:
             self._fault_injector.playback.reached(len(self._ever_done_nodes) / node_count, seconds)
             rounds = seconds / replicate.order.round_s
             self._progress.reached(replicate.order.run, len(self._done_nodes), node_count, rounds)
-        if self._progress.wants_core():  # the live display shows the core's load
-            _, counts = session.sample_core()
-            self._progress.report_core_packets(sum(count.packets for count in counts))
+        self._meter.show_core_load(self._progress)
         replicate.reasons += session.deaths()
         if session.skip_failure and not replicate.reasons:
             replicate.reasons.append(session.skip_failure)

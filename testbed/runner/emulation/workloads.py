@@ -20,6 +20,7 @@ from functools import partial
 from itertools import pairwise
 from random import Random
 
+from testbed.collector.snapshots import Snapshot
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.backend import has_rates
@@ -40,7 +41,7 @@ from testbed.runner.emulation.duration import count_program_starts, estimate_pla
 from testbed.runner.emulation.end_detector import EndDetector
 from testbed.runner.emulation.idle_traffic import IdleTraffic, choose_step_s
 from testbed.runner.emulation.load_control import LoadController
-from testbed.runner.emulation.load_meter import LoadMeter, Snapshot
+from testbed.runner.emulation.load_meter import LoadMeter, count_program_packets
 from testbed.runner.emulation.tables import EmulationTables
 from testbed.runner.emulation.virtual_time_run import VirtualTimeRun
 from testbed.runner.run_tables import crossing_time_s
@@ -82,6 +83,7 @@ class Workloads:
         self._seed = seed
         self._boot = boot
         self._meter = LoadMeter(session, tables)
+        self._collector = self._meter.collector
         self._idle_traffic: IdleTraffic | None = None
         self._idle_s = idle_s
         self._program_starts = 0
@@ -130,7 +132,7 @@ class Workloads:
         pair of counter readings."""
         cell, round_s = batch.replicates[0].cell, batch.replicates[0].order.round_s
         fault_injector = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
-        first_reading = self._meter.read()
+        first_reading = self._collector.read()
         fault_injector.begin()
         for replicate in batch.replicates:
             self._start_runs([replicate])
@@ -140,13 +142,13 @@ class Workloads:
             )
             if replicate.order.warm_up_s:
                 run.warm_up()
-                first_reading = self._meter.read()
+                first_reading = self._collector.read()
             run.run_to_end()
             self._progress.advance(estimate_planned_s(self._experiment, cell) / cell.run.repeats)
         fault_injector.start_ns = batch.replicates[0].start_ns
         fault_injector.end()
         self._record_faults(cell, batch, fault_injector)
-        self._meter.add_totals(batch.replicates, first_reading, self._meter.read())
+        self._meter.add_totals(batch.replicates, first_reading, self._collector.read())
 
     def _run_multicast_batches(self, cell: Cell) -> None:
         """Runs all multicasts of a cell, batch by batch."""
@@ -181,7 +183,7 @@ class Workloads:
         """Runs multicasts between two readings of the routers' counters, and records their packets
         and faults."""
         planned_run_s = estimate_planned_s(self._experiment, cell) / cell.run.repeats
-        first_reading = self._meter.read()
+        first_reading = self._collector.read()
         dissemination = Dissemination(
             self._session, batch, cell, round_s, self._meter, self._progress
         )
@@ -193,7 +195,9 @@ class Workloads:
         self._record_faults(cell, batch, dissemination.fault_injector)
         self._void_if_links_late(batch.replicates)
         self._session.wait_until_idle()
-        self._meter.add_totals(batch.replicates, first_reading, final_reading or self._meter.read())
+        self._meter.add_totals(
+            batch.replicates, first_reading, final_reading or self._collector.read()
+        )
 
     def _run_program_batch(self, cell: Cell, batch: Batch, round_s: float) -> None:
         """Runs an external program's batch in groups, each after a new start of the program."""
@@ -216,19 +220,19 @@ class Workloads:
         dissemination = Dissemination(
             self._session, batch, cell, round_s, self._meter, self._progress
         )
-        readings = [self._meter.read()]
+        readings = [self._collector.read()]
 
         def on_end(ended_runs: int) -> None:
             self._progress.advance(planned_run_s * ended_runs)
             # Read the counters for the rates as soon as a run ends. The wait for a host that
             # the multicast has missed would add idle time, and so lower the rates.
             if ended_runs and group[-1].start_ns and len(readings) == 1:
-                readings.append(self._meter.read())
+                readings.append(self._collector.read())
 
         dissemination.run(self._start_runs, on_end)
         final_reading, is_idle = idle_traffic.wait_until_idle(
             readings[0],
-            self._meter.read(),
+            self._collector.read(),
             # The run's time limit.
             DoublingLimit(cell, round_s, group[-1].start_ns).end_ns,
             is_fault_free=not (cell.faults or any(cell.losses())),
@@ -262,7 +266,7 @@ class Workloads:
         if self._idle_traffic is None:
             step_s = choose_step_s(self._idle_s, program.period_s)
             self._idle_traffic = IdleTraffic(
-                meter.read_at, meter.count_program_packets, step_s, time.monotonic_ns()
+                meter.read_at, count_program_packets, step_s, time.monotonic_ns()
             )
         else:
             # Otherwise each first multicast would have the same phase relative to the program's
@@ -278,7 +282,7 @@ class Workloads:
             return None
         # Let the last packets cross the network first.
         self._session.wait_until(time.monotonic() + crossing_time_s(cell))
-        return self._meter.read()
+        return self._collector.read()
 
     def _run_saturated(self, cell: Cell) -> None:
         """Runs a saturated cell, in groups of as many runs as can take place at once."""
@@ -324,8 +328,8 @@ class Workloads:
             offset_ns = round((cell.run.warmup_rounds + period) * round_s * 1e9)
             self._advance_clock(replicates, replicates[0].start_ns + offset_ns)
             if period in core_periods:
-                snapshots.append(self._meter.read(all_routers=period in all_router_periods))
-            self._show_core_load()
+                snapshots.append(self._collector.read(all_routers=period in all_router_periods))
+            self._meter.show_core_load(self._progress)
             if period:
                 self._progress.advance(planned_group_s / periods)
         deaths = self._session.deaths()
@@ -359,12 +363,6 @@ class Workloads:
             if session.now_ns() >= until_ns:
                 return
 
-    def _show_core_load(self) -> None:
-        """Passes the core's packet count to the progress display, if the display asks for it."""
-        if self._progress.wants_core():
-            _, counts = self._session.sample_core()
-            self._progress.report_core_packets(sum(count.packets for count in counts))
-
     def run_streams(self, cell: Cell, planned_batches: Sequence[Batch]) -> None:
         """Runs batches of streams, one batch after the other, and counts the packets of each.
 
@@ -387,7 +385,7 @@ class Workloads:
                 self._session, cell.faults, batch.timeline, round_s, fault_time_scale_s
             )
             self._session.wait_until_idle()
-            first_reading = self._meter.read()
+            first_reading = self._collector.read()
             fault_injector.begin()
             self._session.shaping.redraw_states()
             self._start_runs(group)
@@ -395,17 +393,17 @@ class Workloads:
             if group[0].order.warm_up_s:
                 reading_s = READ_TIME_PER_LINK_S * len(self._session.graph.links)
                 self._session.wait_until(fault_injector.start_ns / 1e9 - READ_MARGIN_S - reading_s)
-                first_reading = self._meter.read()
+                first_reading = self._collector.read()
             self._wait_for_streams(group, round_s, fault_injector)
             early_reading = self._read_if_rate_limited(cell)
             if early_reading is None and (program or not cell.run.messages):
                 # The restart of dead hosts is not part of the run.
-                early_reading = self._meter.read()
+                early_reading = self._collector.read()
             fault_injector.end(revives=program is None)
             self._record_faults(cell, batch, fault_injector)
             self._session.wait_until_idle()
             self._void_if_links_late(group)
-            last_reading = early_reading or self._meter.read()
+            last_reading = early_reading or self._collector.read()
             duration_ns = last_reading.time_ns - group[0].start_ns if program else 0
             self._meter.add_totals(group, first_reading, last_reading, duration_ns)
             self._progress.advance(
@@ -436,7 +434,7 @@ class Workloads:
             )
             fault_injector.advance()
             self._meter.read_if_due(fault_injector.next_s - fault_injector.seconds())
-            self._show_core_load()
+            self._meter.show_core_load(self._progress)
             deaths = self._session.deaths()
             now_ns = time.monotonic_ns()
             for number, node in settlements:

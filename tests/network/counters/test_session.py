@@ -15,6 +15,7 @@ import pytest
 
 from agents import registry
 from testbed import machine
+from testbed.collector.reader import Collector
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.nfqueue import Nfqueue
 from testbed.experiment.plan.orders import StartCommand
@@ -30,6 +31,10 @@ from topologies.model.elements import link_device
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 PUSH = 0x10
+
+
+def read_core(session: Session):
+    return Collector(session, session.graph, session.graph.numbers).read_core_total()
 
 
 def order(run: int, sources: list[int] | str = "all", round_s: float = 0.1) -> StartCommand:
@@ -61,7 +66,7 @@ def test_core_counts_equal_an_independent_capture_to_the_packet(tmp_path: Path) 
         rings = [Ring(core, link_device(link, "upper")) for link in graph.links]
         spread(session, 1.5)
         report = session.finish()
-        _, counts = session.sample_core()
+        counts = read_core(session).core
         seen = [datagram.type for ring in rings for datagram in ring.read()]
         assert sum(ring.lost() for ring in rings) == 0
     assert report.errors == []
@@ -91,7 +96,7 @@ def test_core_counts_equal_tcpdump_to_the_packet(tmp_path: Path, graph: Graph, l
         ]
         spread(session, 1.5)
         report = session.finish()
-        _, counts = session.sample_core()
+        counts = read_core(session).core
         seen = sum((dump.stop() for dump in dumps), Counter())
     assert report.errors == []
     assert sum(seen.values()) > least
@@ -140,7 +145,7 @@ def test_counters_balance_when_every_link_has_a_delay(tmp_path: Path) -> None:
     graph = two_subnets.build(hosts=6, access_delay_ms=40, core_delay_ms=60, access="jitter_ms=9")
     with Session(graph, ["push"], tmp_path, seed=3) as session:
         assert session.shaping.backend != "none"
-        run_until(session, 1, lambda: sum(each.packets for each in session.sample_core()[1]) > 20)
+        run_until(session, 1, lambda: read_core(session).core_packets > 20)
         report = session.finish()
     late = [each for each in report.errors if "late at p99" in each]  # the machine's doing
     assert [each for each in report.errors if each not in late] == []

@@ -15,6 +15,7 @@ import pytest
 
 from agents import groups
 from testbed.analysis.queries import cell_conditions
+from testbed.collector.reader import Collector
 from testbed.emulator.hosts.agent_control import AgentControl
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.network import Network
@@ -58,7 +59,8 @@ def test_link_counts_of_a_fat_tree_match_the_senders_traces(tmp_path):
         session.wait_until(time.monotonic() + 1)
         session.stop([1])
         assert session.finish().errors == []
-        counted, (_, core) = on_links(session.counters, graph), session.sample_core()
+        counted = on_links(session.counters, graph)
+        core = Collector(session, graph, graph.numbers).read_core_total()
         if dump:
             assert dump.stop().total() == counted[link.upper, link.lower] > 0
     events, _ = read_events(trace, pd.DataFrame({"run": [1], "start_ns": [0]}))
@@ -66,7 +68,7 @@ def test_link_counts_of_a_fat_tree_match_the_senders_traces(tmp_path):
     paths = [graph.path(a, b) for a, b in zip(sends["host"], sends["peer"], strict=True)]
     assert counted == Counter(way for path in paths for way in pairwise(path))
     assert len(counted) == 2 * len(graph.links)
-    assert sum(count.packets for count in core) == sum(len(path) == 5 for path in paths)
+    assert core.core_packets == sum(len(path) == 5 for path in paths)
 
 
 def test_multicasts_follow_the_spanning_tree_as_in_the_simulator():

@@ -7,6 +7,8 @@ import pytest
 import testbed
 from testbed import claims, experiment
 from testbed.errors import Notice, UsageError
+from testbed.records import loads
+from testbed.records.fidelity.packet_counts import Count
 from testbed.reports.terminal import text_tables
 from testbed.verdicts.verdict import VERIFIED
 from tests import meshes
@@ -238,3 +240,9 @@ def test_hosts_too_few_to_share_equal_paths_give_no_verdict_on_growth(simulate):
     tables = simulate(SATURATED, topology="ring", nodes=[6, 12, 18, 24, 48], rounds=10).tables
     _, growth, *_ = claims.load("backbone").judge([tables], {})
     assert "spread unevenly" in growth.blocks[0]
+
+
+def test_a_counter_that_appears_later_starts_at_zero() -> None:
+    count = Count(router="r0", input="s1", output="s2", type=1, packets=7, bytes=700)
+    rows = loads.make_counter_rows([(10, []), (20, [count])], batch=1)
+    assert [(row["time_ns"], row["packets"]) for row in rows] == [(10, 0), (20, 7)]

@@ -6,7 +6,6 @@ import numpy as np
 import pytest
 
 from testbed.live.saving.change_names import describe_impairment_change
-from testbed.live.saving.load import Load
 from testbed.live.saving.recorder import Recorder
 from testbed.records.fidelity.packet_counts import Count
 from topologies import catalog
@@ -16,9 +15,9 @@ SECOND_NS = 10**9
 GRAPH = catalog.build("hierarchy", branches="2x2", hosts=4)
 
 
-def make_load(graph: Graph, packets: int) -> Load:
+def make_load(graph: Graph, packets: int) -> SimpleNamespace:
     amounts = np.full((len(graph.places), 6), packets)
-    return Load([Count("r0", "r1", "r2", 1, packets, packets)], lambda: amounts)
+    return SimpleNamespace(core=[Count("r0", "r1", "r2", 1, packets, packets)], amounts=amounts)
 
 
 @pytest.mark.parametrize(("rounds", "length"), [(250, 1), (252, 2), (4000, 16)])

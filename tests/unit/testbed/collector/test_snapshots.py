@@ -1,0 +1,32 @@
+"""A run's load in a snapshot."""
+
+from testbed.collector.snapshots import Load, Snapshot
+from tests.unit.testbed.collector.counts import CONTROL, DATA, GRAPH, cross, make_snapshot
+
+
+def test_each_run_has_its_own_load() -> None:
+    snapshot = make_snapshot({1: cross(3), 2: cross(5)})
+    assert [Load(snapshot, run).core_packets for run in (1, 2, 3)] == [3, 5, 0]
+
+
+def test_the_totals_are_the_load_without_a_run() -> None:
+    load = Load(Snapshot(GRAPH, {}, totals=cross(3) + cross(4, CONTROL)))
+    assert load.core_packets == 7 and {each.router for each in load.core} == {"r0"}
+
+
+def test_routers_and_links_have_their_data_and_control_packets() -> None:
+    load = Load(make_snapshot({1: cross(3) + cross(4, CONTROL)}), 1, {DATA})
+    crossed, nothing = [3, 300, 4, 400, 0, 0], [0] * 6
+    assert dict(zip(GRAPH.places, load.amounts.tolist(), strict=True)) == {
+        ("r0", "r0"): crossed,
+        ("r1", "r1"): crossed,
+        ("r2", "r2"): crossed,
+        ("r1", "r0"): [3, 300, 4, 400, 7, 700],  # from the router's own subnet
+        ("r0", "r2"): crossed,
+        ("r0", "r1"): nothing,
+        ("r2", "r0"): nothing,
+    }
+
+
+def test_a_snapshot_has_the_time_of_its_first_reading() -> None:
+    assert make_snapshot({}, (5, 7, 9)).time_ns == 5
