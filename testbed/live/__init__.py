@@ -10,8 +10,9 @@ shares:
 | `Spread` | `spread` | `Rumor` |
 
 `session` adapts the emulator's session to a running network, and `layout` finds that network's
-subnets. `monitor` records events in a background thread, `changes` detects what the user changes,
-and `packet_balance` detects unexpected packet loss.
+subnets. `changes` detects what the user changes, and `packet_balance` detects unexpected packet
+loss.
 
-`saving/` stores the recording as runs, and `prompt/` is the command line.
+`monitor` records counters and events in the objects of `measuring/`, `saving/` stores them as runs,
+and `prompt/` is the command line.
 """

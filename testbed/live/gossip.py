@@ -24,8 +24,9 @@ from testbed.live.gossip_settings import check_positive
 from testbed.live.gossip_state import GossipState
 from testbed.live.impairments import Direction
 from testbed.live.layout import Layout, natural_sort_key
+from testbed.live.measuring.core_load import measure_current_load, measure_saturated_load
+from testbed.live.measuring.samples import describe_lateness
 from testbed.live.network_state import NetworkState
-from testbed.live.saving.core_load import measure_current_load, measure_saturated_load
 from testbed.live.saving.gossip_save import save_gossips
 from testbed.live.spread import Spread
 from testbed.live.spread_series import list_series
@@ -270,7 +271,8 @@ class Gossip:
         with monitor.lock:
             samples = [*monitor.samples, monitor.sample()]
         notices.warn_if_late(
-            monitor.describe_lateness(samples[0], samples[-1]) or controller.check_link_lateness()
+            describe_lateness(samples[0], samples[-1], monitor.round_s)
+            or controller.check_link_lateness()
         )
         kinds, names, rows = [], [], []
         for (sender, receiver), row in self._state.measurer.counter_rows.items():

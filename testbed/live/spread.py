@@ -13,9 +13,9 @@ import pandas as pd
 from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus, WaitLimit
 from testbed.live import notices
 from testbed.live.gossip_settings import check_positive
-from testbed.live.monitor import Run
+from testbed.live.measuring.runs import Run
+from testbed.live.measuring.samples import Sample, describe_lateness
 from testbed.live.run_controller import RunController
-from testbed.live.samples import Sample
 from topologies.formats.wiring import abbreviate_distinct_names
 
 
@@ -172,7 +172,7 @@ class Spread:
         rumor = self._rumor
         first, last = rumor.run.samples[0], rumor.take_last_sample()
         of_links = rumor.run.link_lateness.text if rumor.run.link_lateness else ""
-        return rumor.monitor.describe_lateness(first, last) or of_links
+        return describe_lateness(first, last, rumor.monitor.round_s) or of_links
 
     def arrivals(self) -> pd.DataFrame:
         """Returns a row for each live host, sorted by name: `host`, `subnet`, and when it received

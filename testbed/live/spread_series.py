@@ -12,7 +12,7 @@ from typing import Any
 
 from testbed.live.changes import Change
 from testbed.live.gossip_state import GossipState
-from testbed.live.monitor import Run
+from testbed.live.measuring.runs import Run
 from testbed.live.saving.recorded_faults import select_in_force
 from testbed.live.spread import Rumor, Spread, get_rumor
 

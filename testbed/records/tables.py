@@ -144,7 +144,7 @@ class RunTables:
     `routers` and `links` have the load of every router and link, see `testbed.records.loads`. They
     are empty for runs of older versions. So are `timeline` and `router_timeline`, the load of the
     core and of each router over time, see `testbed.records.load_series`. `recording` has the
-    routers' load during all of a live gossip, see `testbed.live.saving.recorder`.
+    routers' load during all of a live gossip, see `testbed.live.measuring.recorder`.
     """
 
     manifest: Mapping[str, Any]

@@ -7,10 +7,10 @@ from testbed.collector.rows import TimedLoad
 from testbed.experiment.plan.orders import StartCommand
 from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.settings import RunSettings
+from testbed.live.measuring.recorder import Recording
 from testbed.live.saving.description import Description
 from testbed.live.saving.loss_periods import LossPeriod
 from testbed.live.saving.recorded_faults import RecordedFaults
-from testbed.live.saving.recorder import Recording
 from testbed.records import load_series
 from testbed.records.events import Piece
 from testbed.records.fidelity.expected_lateness import Window

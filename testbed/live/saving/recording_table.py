@@ -12,8 +12,8 @@ from typing import Any
 lazy import numpy as np
 lazy import pandas as pd
 
+lazy from testbed.live.measuring.recorder import Recording
 lazy from testbed.live.saving.measurement import Measurement
-lazy from testbed.live.saving.recorder import Recording
 lazy from testbed.records import load_series
 lazy from testbed.records.tables import ROUTER_AMOUNTS, RunTables
 

@@ -265,7 +265,7 @@ def test_old_failure_reports_keep_their_round(start_network, monkeypatch) -> Non
         (series,) = list_series(get_gossip_state(gossip))
         return series.convictions[:21]
 
-    monkeypatch.setattr("testbed.live.samples.RECENT_SAMPLES", 20)
+    monkeypatch.setattr("testbed.live.measuring.samples.RECENT_SAMPLES", 20)
     monkeypatch.setattr("testbed.records.load_series.MAX_INTERVALS", 2)
     gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("swim", seed=1)
     gossip.kill("h4")

@@ -19,8 +19,8 @@ from testbed.experiment.probes import recurring_timers, steady_state
 from testbed.experiment.settings import gossips_forever
 from testbed.live import notices, pace
 from testbed.live.gossip_state import GossipState
-from testbed.live.monitor import Run
-from testbed.live.saving.measuring import LoadInterval
+from testbed.live.measuring.measurer import LoadInterval
+from testbed.live.measuring.runs import Run
 from testbed.live.spread import Rumor, get_rumor
 from topologies.formats.wiring import abbreviate_distinct_names
 

@@ -5,7 +5,7 @@ from random import Random
 import numpy as np
 import pytest
 
-from testbed.live.samples import RECENT_SAMPLES, Lateness, Sample, append_round
+from testbed.live.measuring.samples import RECENT_SAMPLES, Lateness, Sample, append_round
 from testbed.records import load_series
 
 ROUND_NS = 1000

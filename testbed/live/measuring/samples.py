@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from testbed.collector.snapshots import Load
 from testbed.records import load_series
+from testbed.records.fidelity import health
 
 RECENT_SAMPLES = 1000
 """This many of the latest samples are always kept. They cover the longest default wait for a
@@ -68,3 +69,22 @@ def append_round(samples: list[Sample], sample: Sample, round_ns: int) -> None:
     index = len(samples) - RECENT_SAMPLES - 1
     if index > 0 and find_interval_start(samples[index]) == find_interval_start(samples[index - 1]):
         del samples[index]
+
+
+def describe_lateness(first: Sample, last: Sample, round_s: float) -> str:
+    """Describes how late the agents were between two samples. Returns "" unless they were so late
+    that an experiment would mark its run as void (invalid)."""
+    before, after = first.lateness, last.lateness
+    late = after.late_events - before.late_events
+    if 100 * late <= after.events - before.events:  # the limit applies to the p99
+        return ""
+    worst_s, limit_s = after.find_worst_s(before), health.MAX_LATE_SHARE * round_s
+    return f"agents were up to {worst_s * 1e3:.1f} ms late, limit {limit_s * 1e3:g} ms"
+
+
+def describe_silence(first: Sample, last: Sample, round_s: float) -> str:
+    """Returns a message if, at the sample `last`, the agents have recorded no event for over two
+    rounds; otherwise "". Stalled agents record their lateness only when they resume."""
+    last_event_ns = max(first.time_ns, last.lateness.last_event_ns)
+    rounds = (last.time_ns - last_event_ns) / 1e9 / round_s
+    return f"agents are {rounds:.0f} rounds late" if rounds > 2 else ""

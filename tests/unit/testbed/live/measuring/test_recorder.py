@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
+from testbed.live.measuring.recorder import Recorder
 from testbed.live.saving.change_names import describe_impairment_change
-from testbed.live.saving.recorder import Recorder
 from testbed.records.fidelity.packet_counts import Count
 from topologies import catalog
 from topologies.graph import Graph, Impairment

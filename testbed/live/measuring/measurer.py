@@ -29,9 +29,10 @@ from testbed.experiment.probes import protocol_traits
 from testbed.experiment.programs import catalog
 from testbed.experiment.settings import MAX_HORIZON_ROUNDS, RunSettings, gossips_forever
 from testbed.live import notices, pace
-from testbed.live.monitor import MAX_RECORDS, SILENT_ROUNDS, Run
+from testbed.live.measuring.runs import MAX_RECORDS, Run
+from testbed.live.measuring.samples import Sample, describe_lateness, describe_silence
+from testbed.live.monitor import SILENT_ROUNDS
 from testbed.live.run_controller import RunController
-from testbed.live.samples import Sample
 from testbed.live.saving import recorded_faults, saved_cells
 from testbed.live.saving.description import Description
 from testbed.live.saving.measurement import Measurement
@@ -147,7 +148,7 @@ class Measurer:
     def _measure_interval(
         self, runs: Sequence[Run], network: Description, rounds: float, missing: Sequence[str]
     ) -> LoadInterval:
-        monitor, alive = self._monitor, self._monitor.alive
+        monitor, alive, round_s = self._monitor, self._monitor.alive, self._order.round_s
         self._controller.check_link_lateness()  # forgets late packets from before this interval
         try:
             for run in runs:
@@ -155,7 +156,7 @@ class Measurer:
             first, *_, last = samples = monitor.sample_rounds(rounds)
             # Stalled agents record their lateness only when they resume.
             if self.can_saturate and self._may_be_late:
-                monitor.wait(min(monitor.round_s, _MAX_OVERDUE_WAIT_S))
+                monitor.wait(min(round_s, _MAX_OVERDUE_WAIT_S))
             after = monitor.sample()
             snapshots = [
                 replace(
@@ -174,7 +175,7 @@ class Measurer:
         if last.counter_error:
             raise TestbedError(last.counter_error)
         self._runs_with_load.update(runs)
-        silence = monitor.describe_silence(first, after) if runs and self._may_be_late else ""
+        silence = describe_silence(first, after, round_s) if runs and self._may_be_late else ""
         late = (
             silence
             or _describe_overdue_rounds(snapshots, last)
@@ -197,9 +198,9 @@ class Measurer:
         if last.by_run:  # prefer the per-run counts, which are read slightly later and are saved
             measured = [run for run in monitor.running if run.number in first.by_run]
             packets = sum(run.core_packets(last) - run.core_packets(first) for run in measured)
-        rounds = (last.time_ns - first.time_ns) / 1e9 / monitor.round_s
+        rounds = (last.time_ns - first.time_ns) / 1e9 / round_s
         return LoadInterval(
-            packets, rounds, monitor.describe_lateness(first, last) or late, saturated
+            packets, rounds, describe_lateness(first, last, round_s) or late, saturated
         )
 
     def select_runs_to_repeat(self, runs: Sequence[Run], attempt: int) -> set[int]:
