@@ -120,8 +120,6 @@ class WriteLog:
         self.writes: list[Write] = []
         self.committed = 0
         """The number of the latest committed write."""
-        self.redone = 0
-        """How many times a write was executed again."""
         self._undo: list[tuple[bytes, Entry | None] | None] = []
 
     @property
@@ -179,7 +177,6 @@ class WriteLog:
             self.committed = write.number
         for each in self.writes[at:]:
             self._undo.append(execute(self.database, each))
-        self.redone += len(self.writes) - at - 1
 
     def _undo_from(self, at: int) -> None:
         """Undoes all writes from the index `at` on, the latest first."""

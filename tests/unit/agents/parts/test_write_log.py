@@ -33,7 +33,6 @@ def test_an_earlier_booking_moves_later_ones() -> None:
     assert booked(made) == {"9": 1, "10": 2}
     made.add(Write(4, 3, 1, b"book 9"))
     assert booked(made) == {"9": 3, "10": 1, "11": 2}
-    assert made.redone == 2
     made.add(Write(7, 4, 1, b"book 9 | 10"))
     assert booked(made) == {"9": 3, "10": 1, "11": 2}
 

@@ -14,9 +14,9 @@ from testbed.emulator.shaping.nftables import (
     MODULUS,
     PLACES,
     Nftables,
+    format_table,
     make_counts,
     parse_ratios,
-    table_text,
     threshold,
 )
 from topologies.links.impairments import Impairment
@@ -92,17 +92,19 @@ def test_another_way_of_drawing_numbers_is_not_read_as_the_ratio(field: str, val
 
 
 def test_ports_of_one_ratio_share_a_chain() -> None:
-    text = table_text(PLACES[0], [port("p0", 0.25), port("p1", 0.25), port("p2", 0.5)])
+    text = format_table(
+        PLACES[0], [port("p0", 0.25), port("p1", 0.25), port("p2", 0.5)], hashed=False
+    )
     assert text.count("numgen random") == 2
     assert f'"p1" : goto loss_{2**29}' in text
 
 
 def test_a_loss_of_one_draws_no_number() -> None:
-    assert "numgen" not in table_text(PLACES[0], [port("p0", 1.0)])
+    assert "numgen" not in format_table(PLACES[0], [port("p0", 1.0)], hashed=False)
 
 
 def test_a_table_without_ports_has_no_hook() -> None:
-    assert "hook" not in table_text(PLACES[1], [])
+    assert "hook" not in format_table(PLACES[1], [], hashed=False)
 
 
 @pytest.mark.parametrize("ratio", [0.0, 1.0, 0.5, 2**-31, 1 - 2**-31])
