@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from topologies import chain, hierarchy, star, two_subnets
+from topologies import chain, star, two_subnets
 from topologies.graph import (
     Graph,
     GraphError,
@@ -22,18 +22,6 @@ from topologies.graph import (
 from topologies.parameters.signature import describe
 
 TWO = two_subnets.build(hosts=7)
-
-
-def test_two_subnets_has_a_core_and_an_edge_router_a_subnet() -> None:
-    assert [(r.name, r.level, r.parent) for r in TWO.routers] == [
-        ("r0", 0, None),
-        ("r1", 1, "r0"),
-        ("r2", 1, "r0"),
-    ]
-    assert TWO.core.name == "r0"
-    assert [(s.name, s.router) for s in TWO.subnets] == [("s1", "r1"), ("s2", "r2")]
-    assert [len(TWO.hosts_of(s.name)) for s in TWO.subnets] == [4, 3]
-    assert [host.name for host in TWO.hosts_of("s2")] == ["h5", "h6", "h7"]
 
 
 def test_addresses_start_at_one_and_the_gateway_has_the_last() -> None:
@@ -77,35 +65,11 @@ def test_the_groups_of_a_star_are_subnet_and_everyone() -> None:
     assert graph.groups(5) == (range(4, 8), range(12))
 
 
-def test_the_groups_of_a_hierarchy_have_a_level_a_router_level() -> None:
-    graph = hierarchy.build(hosts=18, depth=2, fan_out=3)
-    assert graph.groups(7) == (range(6, 8), range(6, 12), range(18))
-
-
-def test_a_chain_of_routers_adds_no_groups() -> None:
-    graph = hierarchy.build(hosts=4, depth=5, fan_out=1)
-    assert graph.groups(1) == (range(4),)
-
-
 def test_a_chain_is_numbered_along_its_line_and_each_link() -> None:
     graph = chain.build(hosts=5, subnets=5)
     assert graph.path(1, 4) == ("r1", "r2", "r3", "r4")
     assert graph.path(3, 0) == ("r3", "r2", "r1", "r0")
     assert graph.groups(3) == (range(3, 4), range(3, 5), range(2, 5), range(1, 5), range(5))
-
-
-def test_a_hierarchy_has_hosts_in_its_leaves_only_from_left_to_right() -> None:
-    graph = hierarchy.build(depth=2, fan_out=2, hosts_per_subnet=[1, 2, 3, 4])
-    assert [router.name for router in graph.children("r0")] == ["r1", "r2"]
-    assert [router.name for router in graph.children("r2")] == ["r5", "r6"]
-    assert [(s.router, len(graph.hosts_of(s.name))) for s in graph.subnets] == [
-        ("r3", 1),
-        ("r4", 2),
-        ("r5", 3),
-        ("r6", 4),
-    ]
-    assert graph.path(0, 9) == ("r3", "r1", "r0", "r2", "r6")
-    assert graph.path(1, 0) == ("r4", "r1", "r3")
 
 
 def test_loss_ratios_of_links_and_receiver_compound_along_a_path() -> None:

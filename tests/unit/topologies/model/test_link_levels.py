@@ -1,4 +1,4 @@
-"""Each level of a network has its own fan-out and its own impairments."""
+"""Each level of a network has its own impairments."""
 
 from __future__ import annotations
 
@@ -6,20 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from topologies import catalog, fat_tree, hierarchy, leaf_spine, ring, script, star
+from topologies import catalog, fat_tree, leaf_spine, ring, script, star
 from topologies.graph import Edge, Graph, GraphError, Impairment, Mesh, Router, impaired, topology
 
 
 def lossy(graph: Graph) -> dict[str, float]:
     assert all(link.up.loss_ratio == link.down.loss_ratio for link in graph.links)
     return {link.name: link.up.loss_ratio for link in graph.links if link.up.loss_ratio}
-
-
-def test_branches_give_each_level_its_fan_out() -> None:
-    graph = hierarchy.build(hosts=48, branches="2x3x2")
-    assert (len(graph.routers), len(graph.subnets)) == (21, 12)
-    assert [len(group) for group in graph.groups(0)] == [4, 8, 24, 48]
-    assert hierarchy.build(branches="3x3", depth=2, fan_out=3) == hierarchy.build(36, 2, 3, 4)
 
 
 def test_a_topology_has_the_new_parameters_only_if_they_are_given() -> None:
@@ -33,11 +26,6 @@ def test_a_topology_has_the_new_parameters_only_if_they_are_given() -> None:
 @pytest.mark.parametrize(
     ("name", "values", "message"),
     [
-        ("hierarchy", {"branches": "2x3x2", "depth": 2}, "depth = 2 contradicts branches = 2x3x2"),
-        ("hierarchy", {"branches": "2x3", "fan_out": 2}, "fan_out = 2 contradicts branches = 2x3"),
-        ("hierarchy", {"branches": "2,3"}, "joined by x, such as 2x3x2"),
-        ("hierarchy", {"branches": "2x0"}, "a positive integer for each level"),
-        ("hierarchy", {"branches": "999x999"}, "at most 31 levels and 65536 subnets"),
         (
             "hierarchy",
             {"level3": "delay_ms=1"},

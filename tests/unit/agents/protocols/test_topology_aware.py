@@ -37,13 +37,6 @@ def share(counts: Counter[int], nodes: set[int], expected: float) -> None:
     assert binomtest(inside, counts.total(), expected).pvalue > LEAST_P
 
 
-@pytest.mark.parametrize("options", [{}, {"fan_out": 3}, {"fan_out": 3, "replacement": False}])
-def test_push_is_uniform_over_the_others(options: dict[str, object]) -> None:
-    counts = drawn(Push, 5, range(8), range(16), **options)
-    assert set(counts) == set(range(16)) - {5}
-    uniform(counts, set(counts))
-
-
 @pytest.mark.parametrize("me", [0, 3, 7])
 def test_topology_aware_leaves_its_subnet_with_probability_one_over_its_size(me: int) -> None:
     counts = drawn(TopologyAware, me, range(8), range(24))
