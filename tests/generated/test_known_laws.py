@@ -16,7 +16,7 @@ SEEDS = (0, *map(further, range(1, 5)), 5, *map(further, (18, 19, 1067)))
 """A term N/200, a cut network, growing subnets, and a true title of C12, C1 and C11; a load that
 grows while the multicast spreads, and missed hosts in large groups. The last one has a term N/200
 that 20% loss hides up to 768 hosts. test_default_validation.py also has true titles of C1
-and C12, and test_topology_aware.py has a load that grows while the multicast spreads."""
+and C12, and test_simulated_subnets.py has a load that grows while the multicast spreads."""
 
 PROTOCOLS = Path(__file__).parents[1] / "data/claims"
 

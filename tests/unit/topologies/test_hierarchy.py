@@ -57,3 +57,33 @@ def test_branches_give_each_level_its_fan_out() -> None:
 def test_wrong_branches_are_rejected(values: dict[str, object], message: str) -> None:
     with pytest.raises(GraphError, match=message):
         catalog.build("hierarchy", **values)
+
+
+def test_routers_are_named_level_by_level_and_siblings_are_adjacent() -> None:
+    graph = hierarchy.build(branches="2x3")
+    assert [(router.name, router.level, router.parent) for router in graph.routers] == [
+        ("r0", 0, None),
+        *[(name, 1, "r0") for name in ("r1", "r2")],
+        *[(name, 2, "r1") for name in ("r3", "r4", "r5")],
+        *[(name, 2, "r2") for name in ("r6", "r7", "r8")],
+    ]
+
+
+def test_the_default_has_16_hosts_in_4_subnets() -> None:
+    graph = hierarchy.build()
+    assert (len(graph.hosts), len(graph.subnets), len(graph.routers)) == (16, 4, 7)
+
+
+@pytest.mark.parametrize("values", [{"depth": 2, "fan_out": 3}, {"branches": "3x3"}])
+def test_the_limit_of_subnets_is_inclusive(values: dict[str, object], monkeypatch) -> None:
+    monkeypatch.setattr(hierarchy, "MOST_LEAVES", 9)
+    assert len(hierarchy.build(**values).subnets) == 9
+    monkeypatch.setattr(hierarchy, "MOST_LEAVES", 8)
+    with pytest.raises(GraphError, match=r"limit of 8;| 8 subnets"):
+        hierarchy.build(**values)
+
+
+def test_branches_may_have_31_levels() -> None:
+    assert len(hierarchy.build(branches="1x" * 30 + "1").routers) == 32
+    with pytest.raises(GraphError, match="at most 31 levels"):
+        hierarchy.build(branches="1x" * 31 + "1")

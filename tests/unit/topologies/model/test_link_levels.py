@@ -8,6 +8,8 @@ import pytest
 
 from topologies import catalog, fat_tree, leaf_spine, ring, script, star
 from topologies.graph import Edge, Graph, GraphError, Impairment, Mesh, Router, impaired, topology
+from topologies.links.precedence import Layer
+from topologies.model import link_levels
 
 
 def lossy(graph: Graph) -> dict[str, float]:
@@ -108,3 +110,29 @@ def test_a_topology_keeps_its_own_parameter_of_the_name_of_a_level() -> None:
 
     graph = build(level1=2, level2="loss_ratio=0.5", core="top")
     assert lossy(graph) == {"leaf0-middle": 0.5, "leaf1-middle": 0.5}
+
+
+def test_routers_and_links_are_grouped_by_their_hops_from_the_core() -> None:
+    """The ring's link r2-r3 joins two routers of level 2, and belongs to no level."""
+    graph = ring.build(subnets=5, core="r0")
+    assert link_levels.group_routers_by_level(graph) == [{"r0"}, {"r1", "r4"}, {"r2", "r3"}]
+    links = link_levels.group_links_by_level(graph)
+    assert {level: {*names} for level, names in links.items()} == {
+        1: {"r0-r1", "r0-r4"},
+        2: {"r1-r2", "r3-r4"},
+    }
+
+
+def test_each_link_of_a_level_gets_a_general_layer() -> None:
+    layers = link_levels.make_level_layers(star.build(subnets=2), {"level1": "delay_ms=20"})
+    layer = Layer("`level1`", {"delay_ms": 20}, general=True)
+    assert layers == {"r0-r1": layer, "r0-r2": layer}
+
+
+def test_a_network_of_one_router_has_no_levels() -> None:
+    @topology
+    def one_router():
+        return [Router("r0")], [Router("r0")]
+
+    with pytest.raises(GraphError, match=r"level1: .* has no link between two routers"):
+        one_router(level1="delay_ms=1")

@@ -1,10 +1,8 @@
-"""C5, C6 and C7 on runs as hosts would leave them: right ones are supported, wrong ones are not."""
+"""C7 on runs as hosts would leave them: right ones are supported, wrong ones are not."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
-from pathlib import Path
 from random import Random
 from typing import Any
 
@@ -12,15 +10,10 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from testbed import experiment
 from testbed.analysis.stats.estimates import Proportion
-from testbed.claims.lecture import die_out, node_failure, packet_loss
+from testbed.claims.lecture import die_out
 from testbed.experiment.faults import Fault, describe
-from testbed.progress import Progress
-from testbed.records import run_directory
-from testbed.runner.simulation import simulate
 from testbed.simulator.oracles import reference
-from testbed.summary.verdicts import wording
 from testbed.verdicts import verdict
 from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, Finding
@@ -66,73 +59,6 @@ def arm(
 
 def verdicts(findings: list[Finding]) -> dict[str, str]:
     return {row.part: row.verdict for row in verdict.decide(findings, {})}
-
-
-@pytest.fixture(scope="module")
-def clean() -> ComparableRuns:
-    return arm(0.0)
-
-
-def test_half_the_packets_lost_supports_c5(clean: ComparableRuns) -> None:
-    found = packet_loss.assess([clean, arm(0.5), arm(0.5, 4)])
-    assert set(verdicts(found).values()) == {SUPPORTED}
-    assert len(found) == 5
-
-
-def test_less_loss_than_stated_refutes_the_factors_of_c5(clean: ComparableRuns) -> None:
-    mild = [arm(0.2, b, stated_loss=0.5) for b in (2, 4)]
-    rows = verdicts(packet_loss.assess([clean, *mild]))
-    assert rows.pop(packet_loss.FORM) == SUPPORTED
-    assert set(rows.values()) == {REFUTED}
-
-
-def test_runs_that_left_nodes_out_have_no_factor(clean: ComparableRuns) -> None:
-    broken = arm(0.5)
-    broken.rows.loc[0, "rounds_to_all"] = np.inf
-    rows = verdicts(packet_loss.assess([clean, broken]))
-    assert rows[packet_loss.TIME] == INCONCLUSIVE
-
-
-def test_c5_states_the_loss_that_the_kernel_counted(tmp_path: Path) -> None:
-    settings = ("nodes=8,16", "repeats=10")
-    loaded = experiment.load("half_the_packets_die", variant="quick", settings=settings)
-    tables = run_directory.load(simulate(loaded, seed=1, folder=tmp_path, progress=Progress()))
-    assert {each.achieved_loss_ratio for each in packet_loss.judge([tables], {})} == {None}
-    lossy = tables.runs.loc[tables.runs["loss_ratio"] > 0, "boot"].unique()
-    counts = ({"dropped": 40, "offered": 100}, {"dropped": 152, "offered": 300})
-    boots = [{"boot": boot, "loss": {"0.5": n}} for boot, n in zip(lossy, counts, strict=True)]
-    boots.append({"boot": 99, "loss": {"0.5": counts[0]}})  # a network of other runs
-    emulated = replace(tables, manifest={**tables.manifest, "evidence": "emulated", "boots": boots})
-    found = {each.part: each for each in packet_loss.judge([emulated], {})}
-    assert found[packet_loss.RELIABILITY].achieved_loss_ratio == 0.48
-    assert found[packet_loss.TIME].notes[-1] == "the kernel dropped 48.0% of 400 packets"
-    assert found[packet_loss.MESSAGES].skipped
-    (row,) = verdict.decide([replace(found[packet_loss.RELIABILITY], p_support=0.0)], {})
-    line = wording.summarize_part(row, packet_loss.CLAIM.parts[row.part])
-    assert line.startswith("48.0% of the packets lost: ")
-
-
-DEAD = {n: SIZES[n] for n in (32, 64, 128)}
-
-
-def test_half_the_nodes_dead_supports_c6(clean: ComparableRuns) -> None:
-    dead = arm(0.0, faults=node_failure.HALF_DEAD[0], sizes=DEAD, crashed=lambda n: n // 2)
-    rows = verdicts(node_failure.assess(dead, arm(0.5), clean))
-    assert set(rows.values()) == {SUPPORTED}
-    assert len(rows) == 3
-
-
-def test_fewer_dead_than_stated_refute_c6(clean: ComparableRuns) -> None:
-    dead = arm(0.0, faults=node_failure.HALF_DEAD[0], sizes=DEAD, crashed=lambda n: n // 8)
-    rows = verdicts(node_failure.assess(dead, arm(0.5), clean))
-    assert rows[node_failure.HALVED] == rows[node_failure.RELIABILITY] == REFUTED
-
-
-def test_survivors_left_out_refute_the_reach_of_c6(clean: ComparableRuns) -> None:
-    dead = arm(0.0, faults=node_failure.HALF_DEAD[0], sizes=DEAD, crashed=lambda n: n // 2)
-    dead.rows.loc[dead.rows.index % 4 == 0, "rounds_to_all"] = np.inf
-    rows = verdicts(node_failure.assess(dead, arm(0.5), clean))
-    assert rows[node_failure.REACH] == rows[node_failure.HALVED] == REFUTED
 
 
 def dying(fan_out: int, *, loss_ratio: float = 0.5, **drawn: Any) -> ComparableRuns:

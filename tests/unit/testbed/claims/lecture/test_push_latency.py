@@ -1,209 +1,193 @@
-"""C1 on synthetic runs: supported when true, and each of its rules can fail."""
-
-from __future__ import annotations
+"""C1 on times and messages that are known multiples of their predictions."""
 
 import math
-from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import cache
+from types import SimpleNamespace
 
 import numpy as np
-import pandas as pd
 import pytest
-from numpy.typing import NDArray
 
-from testbed import claims
-from testbed.verdicts import rules
-from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
-from testbed.verdicts.verdict import Verdict
+from testbed.claims.lecture.push_latency import assess, judge, model, predict_exponent
+from testbed.claims.rules.model_samples import ModelSampler
+from testbed.records.tables import RunTables
+from testbed.verdicts.selection import ComparableRuns
 from tests import synthetic
+from tests.handmade_arms import by_part, compute_reference_times, decide, make_arm, make_runs
 
 pytestmark = pytest.mark.long
 
-SIZES = (8, 16, 32, 64, 128)
-Floats = NDArray[np.float64]
+SIZES = (4, 8, 16, 32, 64)
+SENDS = {4: 5.5, 8: 18.15, 16: 49.7734, 32: 124.8446, 64: 297.8807}
+"""The coupon collector's (N-1) H_(N-1)."""
 
 
-def judged(**given: object) -> dict[str, Verdict]:
-    tables = synthetic.latency(SIZES, 60, **given)  # type: ignore[arg-type]
-    return {v.part: v for v in claims.judge(["C1"], [tables])}
+def make_push(time: float = 1.0, sends: float = 1.0, **settings: object) -> ComparableRuns:
+    """`time` multiplies the reference's times, and `sends` the messages without loss."""
+    times = compute_reference_times(SIZES, time, **settings)
+    messages = {n: sends * SENDS[n] for n in SIZES}
+    return make_arm(make_runs(rounds_to_all=times, sends_to_last_infection=messages), **settings)
 
 
-@pytest.fixture(scope="module")
-def true() -> dict[str, Verdict]:
-    return judged(protocols={"push": synthetic.push})
-
-
-def test_push_is_supported_with_both_oracles_beside_it(true: dict[str, Verdict]) -> None:
-    assert {part: v.verdict for part, v in true.items()} == {
-        "form": "supported",
-        "check: sends": "supported",
-        "check: time": "supported",
-        "all": "not run",
-    }
-
-
-def test_the_verdict_shows_prediction_interval_and_conditions(true: dict[str, Verdict]) -> None:
-    form = true["form"]
-    assert isinstance(form.predicted, float)
-    assert form.low < form.predicted < form.high
-    assert form.conditions["timing"] == "free"
-    assert form.conditions["sizes"] == list(SIZES)
-    assert form.runs == 300
-    assert "300 of 300 runs reached every node" in form.notes
-
-
-def test_a_push_that_stops_after_one_round_is_refuted() -> None:
-    found = judged(protocols={"push": synthetic.push_for_one_round})
-    assert found["form"].verdict == "refuted"
-    assert "with horizon_rounds = 40, only 28 of 300 runs reached" in found["form"].reasons[0]
-    assert found["form"].high < 0.95
-    assert found["check: time"].verdict == "inconclusive"
-
-
-def test_a_source_that_sends_to_one_node_after_the_other_is_refuted() -> None:
-    found = judged(protocols={"push": synthetic.linear_flood})
-    assert found["form"].verdict == "refuted"
-    assert found["form"].measured == pytest.approx(1.0, abs=0.05)
-    assert "faster than sqrt N" in found["form"].reasons[0]
-
-
-def test_a_slow_machine_fails_the_time_check_and_c1_is_not_supported() -> None:
-    found = judged(protocols={"push": synthetic.push}, stretch=1.25)
-    assert found["check: time"].verdict == "inconclusive"
-    assert found["check: sends"].verdict == "supported"
-    assert found["form"].verdict == "inconclusive"
-    assert found["form"].reasons == ("check: time did not pass",)
-
-
-def test_topology_aware_choice_in_place_of_push_fails_the_sends_check() -> None:
-    found = judged(protocols={"push": synthetic.topology_aware})
-    assert found["check: sends"].verdict == "inconclusive"
-    assert found["form"].verdict == "inconclusive"
-
-
-def test_a_protocol_of_ones_own_may_stand_in() -> None:
-    tables = synthetic.latency(SIZES, 60, protocols={"mine": synthetic.push})
-    found = claims.judge(["C1"], [tables], {"push": "mine"})
-    assert found[0].verdict == "supported"
-    assert found[0].conditions["protocol"] == "mine"
-
-
-def test_a_stand_in_that_does_not_spread_for_ever_is_named() -> None:
-    tables = synthetic.latency(SIZES, 10, retention="rounds", protocols={"mine": synthetic.push})
-    (reason,) = claims.judge(["C1"], [tables], {"push": "mine"})[0].reasons
-    assert (
-        reason == "not run: it assumes that hosts never stop gossiping (here: retention = rounds)"
+def test_logarithmic_times_and_the_predicted_messages_support_c1() -> None:
+    """The logarithms of the times are 0.9476, 1.1856, 1.3777, 1.5388 and 1.6775."""
+    rows = make_runs(
+        rounds_to_all={n: math.log(n) + 0.5 for n in (8, 16, 32, 64, 128)},
+        sends_to_last_infection=SENDS | {128: 689.0},
     )
+    form, sends, time = assess(make_arm(rows))
+    assert decide(form, sends, time) == ["supported"] * 3
+    assert form.measured.value == pytest.approx(0.2616, abs=0.0001)
 
 
-def test_four_sizes_are_not_judged() -> None:
-    tables = synthetic.latency((8, 16, 32, 64), 20, protocols={"push": synthetic.push})
-    found = claims.judge(["C1"], [tables])[0]
-    assert found.verdict == "inconclusive"
-    assert "needs at least 5 sizes" in found.reasons[0]
+def test_each_check_divides_by_its_prediction() -> None:
+    form, sends, time = assess(make_push(time=1.05, sends=0.95))
+    assert [each.part for each in (form, sends, time)] == ["form", "check: sends", "check: time"]
+    assert form.measured.value == pytest.approx(form.predicted)
+    assert (sends.predicted, sends.measured.value) == (1, pytest.approx(0.95))
+    assert sends.measured.se == pytest.approx(0.95 * 0.01 / math.sqrt(59 * 5))
+    assert sends.notes == ("N=4: 0.95, N=8: 0.95, N=16: 0.95, N=32: 0.95, N=64: 0.95",)
+    assert sends.unit == "messages until the last infection, divided by (N-1) H_(N-1) / q"
+    assert (time.predicted, time.measured.value) == (1, pytest.approx(1.05))
+    assert time.unit == "mean time, divided by that of the reference model"
+    assert sends.runs == time.runs == 300
 
 
-def test_runs_with_limited_retention_are_not_judged_by_c1() -> None:
-    tables = synthetic.latency(SIZES, 10, retention="rounds")
-    assert claims.judge(["C1"], [tables])[0].reasons[0].startswith("not run")
-
-
-# The rule itself, on times of a known law.
-
-
-def arm_of(law: dict[int, Floats]) -> ComparableRuns:
-    frames = [
-        pd.DataFrame({"nodes": n, "rounds_to_all": times, "voided": False, "unhealthy": ""})
-        for n, times in law.items()
-    ]
-    (arm,) = select_dissemination_arms([synthetic.latency((8,), 10)], "push")
-    return ComparableRuns("push", arm.conditions, pd.concat(frames, ignore_index=True))
-
-
-def times(power: float, runs: int = 60, spread: float = 0.15) -> dict[int, Floats]:
-    rng = np.random.default_rng(1)
-    return {n: 2 * n**power * rng.normal(1, spread, runs) for n in SIZES}
+def test_20_percent_loss_needs_a_quarter_more_messages() -> None:
+    _, sends, time = assess(make_push(sends=1.25, loss_ratio=0.2))
+    assert (sends.measured.value, time.measured.value) == pytest.approx((1, 1))
 
 
 @pytest.mark.parametrize(
-    ("power", "supports", "refutes"), [(0.7, False, True), (0.45, False, False)]
+    ("factors", "part"), [({"time": 1.11}, "check: time"), ({"sends": 0.89}, "check: sends")]
 )
-def test_the_log_growth_rule_decides_a_power_law_by_its_exponent(
-    power: float, supports: bool, refutes: bool
-) -> None:
-    grown = rules.assess_log_growth(arm_of(times(power)))
-    assert (grown.p_support < 0.01) == supports
-    assert (grown.p_refute < 0.01) == refutes
+def test_a_failed_check_withholds_support(factors: dict[str, float], part: str) -> None:
+    passed, *_ = assess(make_push())
+    failed, *_ = assess(make_push(**factors))
+    assert failed.doubts == (*passed.doubts, f"{part} did not pass")
 
 
-def test_a_power_law_below_the_bound_still_has_to_lose_against_log_n() -> None:
-    law = {n: t + 8 for n, t in times(0.5).items()}
-    grown = rules.assess_log_growth(arm_of(law))
-    assert grown.p_support < 0.01, "the exponent alone would support it"
-    assert "log N does not fit, and sqrt N fits far better" in grown.doubts[0]
-    assert "takes longer in larger groups" in grown.remedy
+def test_checks_that_do_not_apply_to_the_network_withhold_nothing() -> None:
+    arm = make_push(sends=2)
+    cells = tuple(replace(cell, parameters={"link_loss_ratio": 0.2}) for cell in arm.cells)
+    form, sends, time = assess(replace(arm, cells=cells))
+    assert sends.skipped and time.skipped
+    assert not any("did not pass" in reason for reason in form.doubts)
 
 
-def scattered(law: Callable[[int], float], sizes: Sequence[int] = SIZES) -> dict[int, Floats]:
-    rng = np.random.default_rng(1)
-    return {n: rng.normal(law(n), 0.7, 200) for n in sizes}
+def test_linear_times_refute_c1() -> None:
+    sizes = (8, 16, 32, 64, 128)
+    by_size = {n: n / 2 for n in sizes}
+    form, *_ = assess(make_arm(make_runs(rounds_to_all=by_size, sends_to_last_infection=by_size)))
+    assert (form.measured.value, decide(form)) == (pytest.approx(1), ["refuted"])
 
 
-def test_a_linear_term_does_not_fit_although_log_n_beats_sqrt_n() -> None:
-    grown = rules.assess_log_growth(
-        arm_of(scattered(lambda n: math.log2(n) + n / 200, (*SIZES, 256)))
-    )
-    assert grown.p_support < 0.01
-    assert grown.doubts[0].startswith("log N does not fit: the smaller sizes predict")
-    assert "like log N" not in grown.shown
+def test_runs_that_never_finish_refute_c1_and_leave_the_checks_open() -> None:
+    arm = make_push()
+    arm.rows.loc[arm.rows["nodes"] == 64, "rounds_to_all"] = math.inf
+    form, _, time = assess(arm)
+    assert decide(form, time) == ["refuted", "inconclusive"]
+    assert (time.predicted, time.runs) == (1, 300) and time.unit.startswith("mean time")
+    assert time.blocks
 
 
-def test_log_n_comes_with_its_sizes_and_the_laws_that_they_cannot_rule_out() -> None:
-    arm = arm_of({n: math.log(n) + np.linspace(-1.2, 1.2, 30) for n in (8, 16, 32, 64, 256)})
-    grown = rules.assess_log_growth(arm)
-    assert not grown.doubts
-    assert grown.shown.startswith("the time grows like log N over 8 to 256 hosts, but these sizes")
-    assert "log^2 N" in grown.shown
-    doubts = rules.assess_log_growth(arm, rule_out="log^2 N").doubts
-    assert doubts == ("these runs cannot distinguish log N from log^2 N; use more repeats",)
+def test_a_check_needs_its_column_at_every_size() -> None:
+    arm = make_push()
+    arm.rows.loc[arm.rows["nodes"] == 64, "sends_to_last_infection"] = math.nan
+    assert assess(arm)[1].blocks == ("too few runs reached every node",)
 
 
-def test_a_constant_time_is_within_o_log_n() -> None:
-    grown = rules.assess_log_growth(arm_of(scattered(lambda n: 3)))
-    assert (grown.doubts, grown.shown) == ((), "the time is constant over 8 to 128 hosts")
+def test_a_run_that_the_time_limit_ended_leaves_the_checks_open() -> None:
+    arm = make_push()
+    arm.rows["censored"] = arm.rows.index == 0
+    arm.rows.loc[0, "rounds_to_all"] = math.inf
+    assert assess(arm)[2].blocks[0].startswith("1 of 300 runs of push were stopped")
 
 
-def test_the_slowest_runs_of_one_size_are_not_left_out_silently() -> None:
-    law = scattered(math.log2)
-    law[128] = np.r_[law[128][:10], [math.inf] * 10]
-    grown = rules.assess_log_growth(arm_of(law))
-    assert grown.p_refute < 0.0001 and grown.report(0.3)["measured"].value == 0.5
-    assert grown.doubts[0] == "only 10 of 20 runs with 128 hosts reached every host"
+def test_four_sizes_leave_the_claim_and_its_checks_open() -> None:
+    arm = make_push()
+    findings = assess(replace(arm, rows=arm.rows[arm.rows["nodes"] < 64], cells=arm.cells[:4]))
+    assert ["needs at least 5 sizes" in each.blocks[0] for each in findings] == [True] * 3
 
 
-def test_one_unreached_node_in_three_hundred_runs_does_no_harm() -> None:
-    rng = np.random.default_rng(1)
-    law = {n: 1 + np.log(n) + rng.normal(0, 0.5, 60) for n in SIZES}
-    law[8][0] = math.inf
-    grown = rules.assess_log_growth(arm_of(law))
-    assert grown.p_support < 0.01
-    assert not grown.doubts
-
-
-def test_one_run_in_ten_unreached_is_not_supported() -> None:
-    rng = np.random.default_rng(1)
-    law = {n: 1 + np.log(n) + rng.normal(0, 0.5, 60) for n in SIZES}
-    for t in law.values():
-        t[:6] = math.inf
-    assert rules.assess_log_growth(arm_of(law)).p_support > 0.05
+def test_one_size_with_too_few_runs_leaves_the_checks_open() -> None:
+    arm = make_push().at_size(16)
+    _, sends, _ = assess(replace(arm, rows=arm.rows[:9]))
+    assert "9 healthy runs" in sends.blocks[0]
 
 
 def test_other_timings_have_no_time_check_and_no_prediction() -> None:
-    tables = synthetic.latency(SIZES, 20, protocols={"push": synthetic.push}, timing="poisson")
-    found = {v.part: v for v in claims.judge(["C1"], [tables])}
-    assert set(found) == {"form", "check: sends", "all"}
-    assert math.isnan(float(found["form"].predicted))  # type: ignore[arg-type]
+    arm = make_push(timing="poisson")
+    assert [*by_part(assess(arm))] == ["form", "check: sends"]
+    assert math.isnan(predict_exponent(arm))
 
 
 def test_draws_without_replacement_have_no_sends_check() -> None:
-    tables = synthetic.latency(SIZES, 20, protocols={"push": synthetic.push}, replacement=False)
-    assert "check: sends" not in {v.part for v in claims.judge(["C1"], [tables])}
+    assert [*by_part(assess(make_push(replacement=False)))] == ["form", "check: time"]
+
+
+def test_the_exponent_is_predicted_from_two_sizes_on() -> None:
+    times = compute_reference_times((16, 32))
+    arm = make_arm(make_runs(rounds_to_all=times))
+    assert predict_exponent(arm) == pytest.approx(math.log2(times[32] / times[16]))
+    assert math.isnan(predict_exponent(arm.at_size(16)))
+
+
+class Logarithmic(ModelSampler):
+    """Its runs take 3 ln N rounds on average, and `scatter` more or less in turn."""
+
+    scatter = 0.1
+
+    def rounds(self, runs: int, *, nodes: int) -> SimpleNamespace:
+        errors = np.resize([-self.scatter, self.scatter], self.runs(runs))
+        return SimpleNamespace(rounds_to_all=3 * math.log(nodes) + errors)
+
+
+def test_the_slope_of_the_model_is_divided_by_that_of_frieze_and_grimmett() -> None:
+    (large,) = model(Logarithmic(factor=2))
+    assert (large.part, large.predicted, large.runs) == ("large groups", 1, 5 * 2 * 120)
+    assert large.measured.value == pytest.approx(3 / 2.442695)
+    assert large.unit == "rounds per ln N, divided by 1/ln 2 + 1"
+    assert large.conditions["sizes"] == [16, 256, 4096, 65_536, 1_048_576]
+    assert large.shown.startswith("in the round-based model, the time grows like log N")
+    assert "1,048,576 hosts rule out" in large.notes[-1]
+    assert large.doubts == ()
+
+
+def test_a_noisy_model_names_one_growth_rate_that_it_cannot_rule_out() -> None:
+    noisy = Logarithmic()
+    noisy.scatter = 25
+    (large,) = model(noisy)
+    assert large.doubts == ("these runs cannot distinguish log N from log log N",)
+
+
+@cache
+def make_tables(protocol: str, **columns: object) -> RunTables:
+    return synthetic.latency((16,), 10, protocols={protocol: synthetic.push}, **columns)
+
+
+def test_one_size_of_push_is_checked_and_its_reach_is_tested() -> None:
+    found = by_part(judge([make_tables("push")], {}))
+    assert [*found] == ["form", "check: sends", "check: time", "reach at one size"]
+    assert found["form"].skipped
+    assert found["reach at one size"].shown == "all 10 runs reached all 16 hosts"
+
+
+def test_the_protocol_of_a_user_is_not_checked_against_the_model_of_push() -> None:
+    tables = make_tables("mine")
+    tables = replace(tables, runs=tables.runs.assign(fan_out=None))
+    tables = synthetic.with_settings(tables, protocol="mine", protocol_source="mine.py")
+    found = by_part(judge([tables], {"push": "mine"}))
+    assert [*found] == ["form", "reach at one size"]
+    assert found["form"].conditions["protocol"] == "mine"
+    assert found["form"].conditions["fan_out"] == 2
+
+
+def test_runs_with_limited_retention_are_not_tested() -> None:
+    (finding,) = judge([make_tables("push", retention="rounds")], {})
+    assert finding.skipped.endswith("hosts never stop gossiping (here: retention = rounds)")
+
+
+def test_without_runs_of_push_the_claim_is_not_run() -> None:
+    (form,) = judge([make_tables("other")], {})
+    assert (form.part, form.blocks) == ("form", ("not run: no run of push",))
