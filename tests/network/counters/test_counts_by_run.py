@@ -70,7 +70,9 @@ def test_a_core_with_its_own_subnet_captures_each_packet_once(tmp_path: Path) ->
     result = testbed.run("latency", protocols=["push"], settings=settings, **options)
     (file,) = tmp_path.rglob("*.pcap")
     forwarded = result.tables.routers.query("router == 'r0'")["packets"].sum()
-    assert len([*captured(file)]) == forwarded > 0
+    # The capture also has the late runs that were discarded and repeated; the tables do not.
+    stored = {*result.tables.runs["run"]}
+    assert sum(run in stored for run, _, _ in captured(file)) == forwarded > 0
 
 
 OUTAGE = """
