@@ -1,6 +1,7 @@
 """Draws the plot of live gossip: the hosts that each multicast has reached, the failures that a
 failure detector has reported, and the core load. Faults and link changes are marked."""
 
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
@@ -39,21 +40,20 @@ def draw(series: Sequence[SpreadSeries]) -> Figure:
     panels = dict(zip(names, figure.axes, strict=True))
     last_round = max(each.last_event_round for each in series) + _ROUNDS_AFTER_LAST_EVENT
     lines: dict[str, Any] = {}
-    marks: dict[str, list[live_labels.Mark]] = {name: [] for name in names}
+    drawn: dict[str, dict[int, Line2D]] = {name: {} for name in names}
     style_keys = [
         (each.protocol, _label_series(index, series)) for index, each in enumerate(series)
     ]
     styles = theme.line_styles([*dict.fromkeys(style_keys)])
     with theme.style_context():
-        for each, (protocol, label) in zip(series, style_keys, strict=True):
+        for index, (protocol, label) in enumerate(style_keys):
             style = styles[protocol, label]
             line_options: Any = {"color": style.colour, "linestyle": style.line, "linewidth": 1.8}
             lines[label] = Line2D([], [], **line_options)
-            _draw_series(each, panels, last_round, line_options)
-            for panel in _select_panels(each):
-                marks[panel] += [
-                    live_labels.Mark(at, text, style.colour) for at, text in each.changes
-                ]
+            _draw_series(series[index], panels, last_round, line_options)
+            for panel in _select_panels(series[index]):
+                drawn[panel][index] = panels[panel].lines[-1]
+        marks = {name: _make_marks(series, drawn[name], panels[name]) for name in names}
         # The width is in multiples of the font size, of which the y-axis takes about five.
         panel_width = figure.get_figwidth() / len(names) * 72 / theme.text_size() - 5
         # Labels of faults and link changes need extra height, and some of them may not fit.
@@ -94,9 +94,40 @@ def _draw_series(
         )
     if series.core_packets is not None:
         edges, packets = clip_to_last_round(series.core_packets)
-        panels[_LOAD].plot(
-            edges, [0, *np.diff(packets) / np.diff(edges)], marker=".", **line_options
-        )
+        # A late reading shortens the next interval, whose packets must not be scaled up.
+        loads = np.diff(packets) / np.maximum(np.diff(edges), 1)
+        panels[_LOAD].plot(edges, [0, *loads], marker=".", **line_options)
+
+
+def _make_marks(
+    series: Sequence[SpreadSeries], lines: Mapping[int, Line2D], axes: Any
+) -> list[live_labels.Mark]:
+    """Returns the marks of a panel, given its `lines` by the index of their series. Each series has
+    its own time axis, so a change that only some of them saw is circled on their lines, and its
+    label has their numbers."""
+    witnesses: defaultdict[tuple[float, str], list[int]] = defaultdict(list)
+    for index in lines:
+        for change in series[index].changes:
+            witnesses[change].append(index)
+    marks = []
+    for (at, text), indices in witnesses.items():
+        concerns_all = {*indices} == lines.keys()
+        if not concerns_all and len(series) <= _MAX_NUMBERED_SERIES:
+            numbers = ", ".join(str(index + 1) for index in indices)
+            text += f" (line{'s' if indices[1:] else ''} {numbers})"
+        for index in indices:
+            colour = str(lines[index].get_color())
+            marks.append(live_labels.Mark(at, text, colour, concerns_all))
+            if not concerns_all:
+                circle = {"facecolor": "white", "edgecolor": colour, "zorder": 3, "clip_on": False}
+                axes.scatter(at, _read_height(lines[index], at), **circle)
+    return marks
+
+
+def _read_height(line: Line2D, x: float) -> float:
+    # Unlike its data, the path of a line has the corners of its steps.
+    xs, ys = np.asarray(line.get_path().vertices).T
+    return float(np.interp(x, xs, ys))
 
 
 def _label_series(index: int, all_series: Sequence[SpreadSeries]) -> str:

@@ -44,7 +44,8 @@ def test_rumors_on_both_sides_of_a_cut_live_until_they_are_stopped(start_network
     assert left.seconds == left.rounds * ROUND_S == left.arrivals()["seconds"].max()
     with pytest.warns(Notice, match="and has ended; missing: .*h8"):
         ended.wait()
-    assert "link r0-r1 up" in {text.get_text() for text in gossip.plot().axes[0].texts}
+    labels = {text.get_text() for text in gossip.plot().axes[0].texts if " up" in text.get_text()}
+    assert labels == {"link r0-r1 up (line 1)", "link r0-r1 up (line 3)"}
 
 
 @pytest.mark.long

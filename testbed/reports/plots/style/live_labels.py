@@ -26,6 +26,8 @@ class Mark(NamedTuple):
     x: float
     text: str
     colour: str
+    concerns_all: bool = True
+    """Whether a dotted line may cross the whole panel. Otherwise the caller marks its own line."""
 
 
 def name_line(protocol: str, own: Mapping[str, Any], every: Sequence[Mapping[str, Any]]) -> str:
@@ -44,8 +46,9 @@ def mark_changes(axes: Axes, marks: Iterable[Mark], width: float) -> tuple[float
     Returns the labels' height in inches, and the number of those for which there was no room."""
     to_fraction = axes.transScale + axes.transLimits
     colours: dict[tuple[float, str], set[str]] = {}
-    for x, text, colour in sorted(marks):
-        axes.axvline(x, color=colour, linewidth=theme.scale_mark(0.9), linestyle=":")
+    for x, text, colour, concerns_all in sorted(marks):
+        if concerns_all:
+            axes.axvline(x, color=colour, linewidth=theme.scale_mark(0.9), linestyle=":")
         place = width * float(to_fraction.transform((x, 1))[0])
         # Equal changes of several lines share a label if they are less than a letter apart.
         key = next((k for k in reversed(colours) if k[1] == text and place - k[0] < 1), None)

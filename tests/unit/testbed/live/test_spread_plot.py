@@ -76,3 +76,16 @@ def test_no_line_crosses_the_labels_of_simultaneous_changes() -> None:
     stems = [text.arrow_patch.get_window_extent() for text in texts if text.arrow_patch]
     assert len(labels) == len(changes) and stems
     assert not any(label.overlaps(stem) for label in labels for stem in stems)
+
+
+def test_a_change_is_marked_only_on_the_rumors_that_saw_it() -> None:
+    reach = [(0, 1), (2, 3), (9, 4)]
+    earlier = SpreadSeries("push", {}, "h1", [], [], 9, reach, None, None)
+    later = SpreadSeries("push", {}, "h1", [], [(5, "link r0-r1 down")], 9, reach, None, None)
+    (axes,) = spread_plot.draw([earlier, later]).axes
+    assert len(axes.lines) == 2
+    assert [each.get_offsets().tolist() for each in axes.collections] == [[[5, 3]]]
+    assert "link r0-r1 down (line 2)" in [text.get_text() for text in axes.texts]
+    (axes,) = spread_plot.draw([later, later]).axes
+    assert [*axes.lines[-1].get_xdata()] == [5, 5]
+    assert "link r0-r1 down" in [text.get_text() for text in axes.texts]
