@@ -7,10 +7,14 @@ Nodes are assigned to the processes round-robin, so that each process has a part
 """
 
 import json
+import os
 import socket
 import subprocess
+import threading
 import time
 from collections.abc import Callable, Iterator, Sequence, Set
+from concurrent.futures import Future
+from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from signal import SIGKILL
@@ -38,7 +42,7 @@ class DriverProcess:
         self.nodes: set[int] = set()
         self._has_exited = False
         with child_end, log.open("ab") as output:
-            self.process = subprocess.Popen(
+            self.process = _start_process(
                 command,
                 # The child gets the socket as descriptor 0: select(2) rejects numbers over 1023,
                 # and we may have more open files.
@@ -99,6 +103,27 @@ class DriverProcess:
                     self.process.kill()
         process_exit.kill_group(self.process.pid)
         self._has_exited = True
+
+
+def _start_process(command: Sequence[str], **options: Any) -> subprocess.Popen[bytes]:
+    """Calls `Popen` in a thread that outlives the process. A driver asks the kernel to kill it when
+    its parent ends, and that parent is a thread; see PR_SET_PDEATHSIG(2const)."""
+    if threading.current_thread() is threading.main_thread():
+        return subprocess.Popen(command, **options)
+    started: Future[subprocess.Popen[bytes]] = Future()
+
+    def start_and_outlive() -> None:
+        try:
+            process = subprocess.Popen(command, **options)
+        except Exception as error:
+            started.set_exception(error)
+            return
+        started.set_result(process)
+        with suppress(ChildProcessError):  # `close` has reaped it
+            os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
+
+    threading.Thread(target=start_and_outlive, name="driver's parent", daemon=True).start()
+    return started.result()
 
 
 class SharedProcesses:
