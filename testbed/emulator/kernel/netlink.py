@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from types import TracebackType
 from typing import NamedTuple, Self
 
+from testbed.emulator.kernel import open_files
 from testbed.errors import TestbedError
 
 _REQUEST, _ACK, _ECHO, _DUMP = 0x1, 0x4, 0x8, 0x300
@@ -50,6 +51,7 @@ _REMEDIES = {
     errno.EXFULL: "a Linux bridge supports at most 1,023 ports; use more subnets",
     errno.ENOBUFS: "the kernel is out of buffers; use fewer hosts or give the machine more memory",
     errno.ENOMEM: "the kernel is out of memory; use fewer hosts or give the machine more memory",
+    errno.EMFILE: open_files.REMEDY,
     errno.EINVAL: "check that the kernel accepts this value",
 }
 

@@ -4,7 +4,7 @@ import os
 from collections.abc import Mapping
 from contextlib import suppress
 
-from testbed.emulator.kernel import namespaces
+from testbed.emulator.kernel import namespaces, open_files
 from testbed.errors import TestbedError
 
 NODE = {"ipv6/conf/all/disable_ipv6": "1"}
@@ -97,7 +97,6 @@ def apply(settings: Mapping[str, str], where: str, proc: int | None = None) -> N
 
 
 def _describe_write_error(where: str, name: str, value: str, error: OSError) -> str:
-    return (
-        f"{where}: cannot set net/{name} to {value}: {error.strerror}; is /proc mounted read-only?"
-        " run inside a lab, which has its own"
-    )
+    problem = f"{where}: cannot set net/{name} to {value}: {error.strerror}"
+    remedy = "is /proc mounted read-only? run inside a lab, which has its own"
+    return open_files.add_remedy(problem, error, otherwise=remedy)

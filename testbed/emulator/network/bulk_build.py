@@ -23,7 +23,7 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv4Network
 from typing import Literal, NamedTuple
 
-from testbed.emulator.kernel import namespaces, routing, rtnetlink, sysctls
+from testbed.emulator.kernel import namespaces, open_files, routing, rtnetlink, sysctls
 from testbed.emulator.kernel.netlink import NetlinkSocket, Request
 from testbed.emulator.routing import policy_routing
 from testbed.errors import TestbedError
@@ -151,10 +151,9 @@ def _enter_new_namespace(world: BuiltNetwork, name: str) -> int:
 
 def namespace_problem(name: str, error: OSError) -> str:
     """Returns the error message if a network namespace could not be made, with the remedy."""
-    return (
-        f"{name}: cannot create its network namespace: {error.strerror}; run as root or inside a "
-        "lab, and check `ulimit -n` and /proc/sys/user/max_net_namespaces"
-    )
+    remedy = "run as root or inside a lab, and check /proc/sys/user/max_net_namespaces"
+    problem = f"{name}: cannot create its network namespace: {error.strerror}"
+    return open_files.add_remedy(problem, error, otherwise=remedy)
 
 
 def _link_routers(world: BuiltNetwork, link: graphs.Link, upper: _Router, lower: _Router) -> None:

@@ -6,7 +6,6 @@
 from the same classes. benchmarks/bringup.py measures both methods.
 """
 
-import resource
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -20,6 +19,7 @@ from mininet.log import output, warn
 from mininet.node import NullController
 
 from testbed.emulator import shaping
+from testbed.emulator.kernel import open_files
 from testbed.emulator.lab import attach
 from testbed.emulator.network import bulk_build, class_overrides, pings, stopping, teardown
 from testbed.emulator.network.impaired_links import take_link_errors
@@ -35,6 +35,9 @@ from topologies.graph import Graph
 # Descriptors that a build opens besides one for each node's namespace: sockets of routers, files, a
 # shell's pty.
 _SPARE_DESCRIPTORS = 128
+
+_MININET_DESCRIPTORS = 16_384
+"""The limit of open files that stock Mininet sets."""
 
 
 class Network(mininet.net.Mininet):
@@ -60,6 +63,8 @@ class Network(mininet.net.Mininet):
         """
         if isinstance(graph, mininet.topo.Topo):
             graph, params = None, {"topo": graph, **params}
+        if graph is None:  # the number of nodes is not known yet
+            open_files.raise_limit(_MININET_DESCRIPTORS)
         self.graph = graph
         self._ipv6 = ipv6
         self._shaped = shaped
@@ -333,11 +338,8 @@ def _raise_descriptor_limit(nodes: int) -> None:
     """Raises this process's limit of open files to what this many nodes need. Fails with UsageError
     if the hard limit is too low."""
     wanted = nodes + _SPARE_DESCRIPTORS
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if hard != resource.RLIM_INFINITY and wanted > hard:
+    limit = open_files.raise_limit(wanted)
+    if limit < wanted:
         raise UsageError(
-            f"{nodes} nodes need {wanted} open files, but the limit is {hard}; raise it (`ulimit "
-            "-Hn`) or use fewer hosts"
+            f"{nodes} nodes need {wanted} open files, but the limit is {limit}; {open_files.REMEDY}"
         )
-    if soft != resource.RLIM_INFINITY and wanted > soft:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
