@@ -56,6 +56,7 @@ class InstrumentedNetwork(net.Network):
     def _gossips(self) -> list[Gossip]:
         return []
 
+    @notices.point_at_script()
     def start_gossip(self, protocol: Any = "push", **settings: Any) -> Gossip:
         """Starts an agent on every host, on UDP port 9000, and stops any earlier agents. ARP tables
         and the forwarding tables of Linux bridges become static. Open vSwitch and bridges in a loop
@@ -197,6 +198,7 @@ class Network(InstrumentedNetwork):
     `start_network`. Raises `UsageError` for an invalid argument.
     """
 
+    @notices.point_at_script()
     def __init__(
         self,
         topology: Any = None,
@@ -249,6 +251,7 @@ class Network(InstrumentedNetwork):
         super().__init__(topology, **parameters)
         self._live_state.origin.loss_ratio = float(loss_ratio)
 
+    @notices.point_at_script()
     def start(self) -> None:
         """Builds the network, applies its loss and starts the counters."""
         state = self._live_state
