@@ -16,8 +16,10 @@ from mininet.cli import CLI
 from mininet.log import error, output
 from mininet.util import quietRun
 
+from testbed.emulator.kernel import open_files
+from testbed.emulator.shell import scripts
 from testbed.emulator.shell.tc_emulation import is_netem_missing
-from testbed.errors import Notice
+from testbed.errors import Notice, UsageError
 from testbed.live.network import InstrumentedNetwork, add_instruments, get_gossips
 from testbed.live.prompt.gossip_commands import GREETING, NAMES, GossipCommands
 
@@ -51,6 +53,8 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
 
     def run(self) -> None:
         add_instruments(self.mn)  # adds the methods for gossip, loss and counters
+        if isinstance(self.mn, scripts.Mininet):  # the script may have started only some switches
+            self.mn.wait_for_spanning_tree()
         self._print(GREETING)
         super().run()
 
@@ -72,7 +76,7 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
             why = str(problem) or type(problem).__name__
             if isinstance(problem, OSError) and problem.filename:
                 why = f"{problem.filename}: {problem.strerror}"
-            error(f"*** {line.split()[0]}: {why}\n")
+            error(f"*** {line.split()[0]}: {open_files.add_remedy(why, problem)}\n")
             return False
 
     def parseline(self, line: str) -> tuple[str | None, str | None, str]:
@@ -141,6 +145,27 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
             error(f"invalid switch: {name}\n")
         else:
             super().do_switch(line)
+
+    def do_xterm(self, line: str, term: str = "xterm") -> None:
+        """Open a terminal on each of the given nodes. This needs an X display.
+        Usage: xterm node1 node2 ..."""
+        self._check_display(line)
+        super().do_xterm(line, term)
+
+    def do_x(self, line: str) -> None:
+        """Run an X11 client on a node.
+        Usage: x node [cmd args]"""
+        self._check_display(line)
+        super().do_x(line)
+
+    def _check_display(self, line: str) -> None:
+        """Raises `UsageError` if the line begins with a node, and there is no display for it."""
+        node = line.partition(" ")[0]
+        if node in self.mn and not os.environ.get("DISPLAY"):
+            raise UsageError(
+                f"there is no X display; for a shell on {node}, run `testbed attach {node}` in "
+                "another terminal"
+            )
 
     def do_source(self, line: str) -> None:
         """Read commands from an input file.

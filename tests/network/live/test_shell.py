@@ -92,6 +92,12 @@ def test_a_command_that_fails_ends_neither_shell_nor_network() -> None:
     assert said.returncode == 0
 
 
+def test_a_terminal_without_a_display_points_to_attach(monkeypatch) -> None:
+    monkeypatch.delenv("DISPLAY", raising=False)
+    said = piped("xterm h1\ngterm h1\nx h1 xeyes\n", "two_subnets", "--nodes", "2")
+    assert said.stdout.count("run `testbed attach h1` in another terminal") == 3
+
+
 def test_a_netem_command_works_or_names_the_alternatives() -> None:
     netem = "h1 tc qdisc replace dev h1-eth0 root netem loss 10%\nh1 tc qdisc\n"
     said = piped(netem + "h1 tc qdisc add dev lo root unheard\n", "two_subnets", "--nodes", "2")

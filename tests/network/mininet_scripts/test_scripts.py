@@ -734,3 +734,61 @@ def test_a_topo_takes_lists_of_any_items(read):
 def test_a_topo_gets_a_number_as_it_was_given_although_its_default_is_a_list(read):
     topo = (PAIR % ("", "loss=losses")).replace("(self)", "(self, losses=(1, 2))")
     assert read(topo, losses=50)[0].hosts[0].send == Impairment(loss_ratio=0.5)
+
+
+TRIANGLE = """
+from mininet.node import OVSSwitch
+
+class Quick(OVSSwitch):
+    def attach(self, intf):  # the kernel's shortest delay, so the tree needs 4 s instead of 30
+        os.system(f"ip link set {self} type bridge forward_delay 200")
+        super().attach(intf)
+
+net = Mininet(build=False, switch=Quick)
+switches = [net.addSwitch(f"s{number}") for number in (1, 2, 3)]
+for at, switch in enumerate(switches):
+    net.addLink(net.addHost(f"h{at + 1}"), switch)
+    net.addLink(switch, switches[at - 1])
+"""
+PING = "print(net['h1'].cmd('ping -c1 -W1 10.0.0.2'))"
+STARTS = "net.build()\nfor switch in switches: switch.start([])\n"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "rest",
+    [
+        STARTS + PING,
+        "net.addSwitch('s4')\n" + STARTS + "CLI(net)",
+    ],
+    ids=["all switches", "some switches"],
+)
+def test_switches_that_start_one_by_one_wait_for_the_spanning_tree(shell, rest):
+    status, said = shell(TRIANGLE + rest, typed=f"py {PING}\n")
+    assert (status, said.count("switches form a loop")) == (0, 1), said
+    assert "1 received" in said
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("step", [""], ids=["namespaces"])
+def test_the_limit_of_open_files_comes_with_its_remedy(shell, step):
+    script = f"""
+import resource
+limit = len(os.listdir("/proc/self/fd")) + 30
+resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit + %d))
+net = Mininet()
+for number in range(32):
+    net.addHost(f"h{{number}}"){step}
+"""
+    status, said = shell(script % 0)
+    assert status == 1
+    assert said.endswith("; raise the limit of open files (`ulimit -Hn`) or use fewer hosts\n")
+    assert shell(script % 200)[0] == 0  # the testbed raises a soft limit itself
+
+
+@pytest.mark.long
+@pytest.mark.in_lab
+def test_the_notices_of_a_network_point_at_the_callers_line(write):
+    with pytest.warns(Notice) as notices:
+        testbed.Network(write(LAN % ""))
+    assert {each.filename for each in notices if each.category is Notice} == {__file__}
