@@ -276,14 +276,23 @@ def read_namespace(netns: int, *files: str) -> Namespace:
     """Reads the counters of a network namespace, with these `files` of /proc/net. The thread stays
     in that namespace, see `namespaces.restore_netns`."""
     namespaces.setns(netns, namespaces.CLONE_NEWNET)
+    counts = snmp.read(*files)
+    waiting_bytes = 0 if has_read_everything(counts) else count_waiting_bytes()
     with open("/proc/thread-self/net/dev") as devices:
-        return Namespace(snmp.read(*files), parse_devices(devices.read()), count_waiting_bytes())
+        return Namespace(counts, parse_devices(devices.read()), waiting_bytes)
+
+
+def has_read_everything(counts: Counts) -> bool:
+    """Returns whether every packet that IP has delivered was a datagram that has since been read or
+    dropped, so that none waits in a socket. UDP counts a datagram only when it is read."""
+    udp = counts["Udp"]
+    return counts["Ip"]["InDelivers"] == udp["InDatagrams"] + udp["NoPorts"] + udp["InErrors"]
 
 
 def count_waiting_bytes(port: int | None = None) -> int:
     """Returns the memory used by unread datagrams in the calling thread's namespace: in the sockets
-    on a `port`, or else in all. This is slow, because the kernel scans the whole machine's table of
-    UDP sockets."""
+    on a `port`, or else in all. The kernel scans the UDP sockets of the whole machine, so calling
+    this for every host takes quadratic time."""
     with open("/proc/thread-self/net/udp") as sockets:
         rows = [row.split() for row in sockets.readlines()[1:]]
     waiting = 0

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import socket
 from dataclasses import replace
+from select import select
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -114,6 +116,24 @@ def test_datagrams_for_a_closed_port_or_a_full_socket_are_accounted_for() -> Non
         found = bench.terms()
         assert found.hosts["h2"].no_port > 500
         assert found.hosts["h3"].overflows > 500
+
+
+def test_only_a_host_with_unread_datagrams_has_its_sockets_listed(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    count_waiting_bytes = Mock(wraps=kernel_counts.count_waiting_bytes)
+    monkeypatch.setattr(kernel_counts, "count_waiting_bytes", count_waiting_bytes)
+    graph = two_subnets(4)
+    with Network(graph) as net:
+        bench = Bench(net, graph)
+        for receiver in graph.hosts[1:3]:
+            bench.sockets.send_one(graph.hosts[0], receiver, b"\0")
+        read, unread = bench.sockets.sockets[1:3]
+        assert select([read], [], [], 5)[0] and select([unread], [], [], 5)[0]
+        read.recv(100)
+        hosts = bench.terms().hosts
+    assert [name for name, counts in hosts.items() if counts.unread] == ["h3"]
+    assert count_waiting_bytes.call_count == 1
 
 
 def unused(net: Any) -> socket.socket:
