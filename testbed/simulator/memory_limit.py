@@ -1,9 +1,6 @@
 """Rejects simulations that do not fit into this machine's memory."""
 
-import sys
-from pathlib import Path
-
-from testbed import control_groups
+from testbed import machine
 from testbed.errors import UsageError
 from testbed.spelling import spell_option
 
@@ -11,7 +8,7 @@ from testbed.spelling import spell_option
 def check_memory(nodes: int, bytes_per_node: int, free: int | None = None) -> None:
     """Raises UsageError if the nodes need more memory than is free, and names the size that
     fits."""
-    free = free_bytes() if free is None else free
+    free = machine.free_bytes() if free is None else free
     if nodes * bytes_per_node > free:
         fits = free // bytes_per_node
         raise UsageError(
@@ -24,23 +21,12 @@ def check_memory(nodes: int, bytes_per_node: int, free: int | None = None) -> No
 def check_setting(name: str, value: int, needed_bytes: float) -> None:
     """Raises UsageError if results that grow with a setting need more memory than is free, and
     names the value that fits."""
-    if needed_bytes > (free := free_bytes()):
+    if needed_bytes > (free := machine.free_bytes()):
         raise UsageError(
             f"{name} = {value} needs {_format_gigabytes(needed_bytes)} of memory for the results, "
             f"but only {_format_gigabytes(free)} are free; lower {name} to "
             f"{_round_down(int(value * free / needed_bytes))} or less"
         )
-
-
-def free_bytes(root: Path = Path("/")) -> int:
-    """Returns the free memory of the machine, or of the control group if that has less. On macOS,
-    which compresses and swaps as needed, there is no limit."""
-    try:
-        fields = (root / "proc/meminfo").read_text(encoding="ascii").split()
-    except FileNotFoundError:
-        return sys.maxsize
-    free = int(fields[fields.index("MemAvailable:") + 1]) * 1024
-    return min([free, *(left for _, left in control_groups.read_memory_limits(root))])
 
 
 def _format_gigabytes(count: float) -> str:

@@ -3,11 +3,12 @@
 from collections.abc import Sequence
 
 from agents import large_messages
+from testbed import machine
 from testbed.experiment import Cell
 from testbed.experiment.plan import saturation
 from testbed.experiment.plan.replicates import compute_concurrency, warm_up_s
 from testbed.simulator.events.queues import TRAINS, keeps_trains
-from testbed.simulator.memory_limit import check_memory, check_setting, free_bytes
+from testbed.simulator.memory_limit import check_memory, check_setting
 
 HOST_BYTES = 6_000
 """Memory for a node with its protocol object. Push takes about 4,700 bytes
@@ -94,7 +95,7 @@ def fitting_processes(cells: Sequence[Cell]) -> int:
         cell.nodes * (HOST_BYTES + _STEP_BYTES * _estimate_queued_per_node(cell)) for cell in cells
     )
     events = PART_EVENTS + max(expected_events(cell) / count_runs(cell) for cell in cells)
-    return free_bytes() // 2 // int(nodes + events * EVENT_BYTES)
+    return machine.free_bytes() // 2 // int(nodes + events * EVENT_BYTES)
 
 
 def check_length(cells: Sequence[Cell], *, thin: bool = False) -> None:

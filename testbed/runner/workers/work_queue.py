@@ -20,7 +20,6 @@ from testbed.emulator.lab import GRACE_S
 from testbed.errors import TestbedError
 from testbed.progress import Progress, RemoteProgress
 from testbed.runner.workers.process_pool import attempt, ending
-from testbed.simulator import memory_limit
 
 Task = Callable[["WorkerProgress"], Any]
 """Its result must be picklable."""
@@ -35,7 +34,7 @@ _INDEX = Struct("H")
 def count_affordable_workers(further_bytes: int = 0) -> int:
     """Returns how many workers this machine has processors and free memory for, at least 1. Each
     needs `further_bytes` on top of the usual memory of a process."""
-    fitting = memory_limit.free_bytes() // (PROCESS_BYTES + further_bytes) - 1
+    fitting = machine.free_bytes() // (PROCESS_BYTES + further_bytes) - 1
     return max(1, min(machine.count_processors(), fitting))
 
 

@@ -11,7 +11,6 @@ import pytest
 from testbed import control_groups, machine
 from testbed.emulator import lab
 from testbed.emulator.kernel import namespaces as ns
-from testbed.simulator.memory_limit import free_bytes
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -19,7 +18,7 @@ pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 def limits() -> tuple[int, int, int]:
     ask = "from testbed import machine; print(machine.count_processors())"
     processors = int(subprocess.check_output([sys.executable, "-c", ask]))
-    return processors, machine.memory_bytes(), free_bytes()
+    return processors, machine.memory_bytes(), machine.free_bytes()
 
 
 def test_the_limits_hold_in_a_lab_and_for_its_programs() -> None:

@@ -3,10 +3,9 @@
 import pytest
 
 from testbed import machine
-from testbed.simulator import memory_limit
 
 
 @pytest.fixture
 def two_workers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(machine, "count_processors", lambda: 2)
-    monkeypatch.setattr(memory_limit, "free_bytes", lambda: 10**10)
+    monkeypatch.setattr(machine, "free_bytes", lambda: 10**10)

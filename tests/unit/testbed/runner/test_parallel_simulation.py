@@ -13,11 +13,11 @@ from rich.console import Console
 from rich.file_proxy import FileProxy
 
 from agents import registry
-from testbed import experiment
+from testbed import experiment, machine
 from testbed.child_process import ChildProcess
 from testbed.progress import Progress
 from testbed.runner import simulation
-from testbed.runner.simulation import costs, events, shared_state
+from testbed.runner.simulation import events, shared_state
 from testbed.runner.workers.parallel import OrderedWork
 
 pytestmark = pytest.mark.long
@@ -150,7 +150,7 @@ def test_a_child_writes_past_the_progress_bar(monkeypatch, capfd):
 
 
 def test_little_memory_means_one_process(tmp_path, monkeypatch, simulated_here):
-    monkeypatch.setattr(costs, "free_bytes", lambda: 300_000)
+    monkeypatch.setattr(machine, "free_bytes", lambda: 300_000)
     files(small(), tmp_path, 2)
     assert simulated_here == [*range(1, 9)]
 
