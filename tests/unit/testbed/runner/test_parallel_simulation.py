@@ -150,7 +150,7 @@ def test_a_child_writes_past_the_progress_bar(monkeypatch, capfd):
 
 
 def test_little_memory_means_one_process(tmp_path, monkeypatch, simulated_here):
-    monkeypatch.setattr(machine, "free_bytes", lambda: 300_000)
+    monkeypatch.setattr(machine, "free_bytes", lambda: 10**8)  # one process takes 65 MB
     files(small(), tmp_path, 2)
     assert simulated_here == [*range(1, 9)]
 
