@@ -34,6 +34,20 @@ def max_emulated_events(nodes: int, runs: int = 1) -> int:
     return max(MIN_EVENT_LIMIT, runs * min(10 * nodes**2, max_events(nodes)))
 
 
+def max_copies(nodes: int, multicasts: int) -> int:
+    """Returns a number of messages in flight that no flood reaches if it drops duplicates. It lets
+    every node send each multicast to all others four times."""
+    return 4 * nodes**2 * max(1, multicasts)
+
+
+def describe_storm(messages: int) -> str:
+    """Returns the error of a protocol that has so many messages in flight."""
+    return (
+        f"the messages multiply, and {messages:,} were in flight at once; forward a multicast only "
+        "when its first copy arrives"
+    )
+
+
 def max_in_flight(protocol: type[Protocol], at_last_delivery: int) -> float:
     """Returns the number of packets in flight above which a run stops waiting for the protocol to
     fall silent. `at_last_delivery` is their number when the last node got the multicast."""

@@ -16,7 +16,7 @@ from testbed.experiment import Cell, Experiment
 from testbed.experiment.probes import dry_run
 from testbed.experiment.programs import catalog
 from testbed.simulator.sandbox import captured_output, payload_probe
-from testbed.simulator.sandbox.watchdog import call_time_limit, describe_hang, time_limit
+from testbed.simulator.sandbox.watchdog import Storm, call_time_limit, describe_hang, time_limit
 
 NODES, ROUNDS = payload_probe.NODES, payload_probe.ROUNDS
 """The size of the trial simulation: its maximum number of nodes, and its rounds."""
@@ -134,8 +134,8 @@ def _run_probe[Result](cell: Cell, probe: Callable[..., Result]) -> Result | Non
         try:
             with time_limit():
                 return probe(plugin, options, len(groups), groups=groups)
-        except Hung:
-            if len(groups) == cell.nodes:
+        except Hung as error:
+            if len(groups) == cell.nodes or isinstance(error, Storm):
                 raise
         # The protocol may have looked for more peers than the small subnets have.
         with call_time_limit([str(plugin.path)]):

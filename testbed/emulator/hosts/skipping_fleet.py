@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
+from agents.runtime import endless
 from testbed.emulator.hosts import path_delays
 from testbed.emulator.hosts.shared_processes import SharedProcesses, sleep_briefly
 from testbed.experiment.plan.void_reasons import FAILED, VoidReason
@@ -49,6 +50,9 @@ class SkippingFleet(SharedProcesses):
                 self.failure = DELIVERED_TOO_LATE
             elif kind == "standstill":
                 self.failure = self.failure or _describe_standstill(report["events"])
+            elif kind == "storm":
+                storm = VoidReason(endless.describe_storm(report["held"]), FAILED)
+                self.failure = self.failure or storm
             elif kind == "skipping":
                 self.now_ns = report["now_ns"]
             elif kind == "skipped":

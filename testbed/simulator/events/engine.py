@@ -89,7 +89,8 @@ _CHECK_TIMER = -1
 
 
 class StandstillError(TestbedError):
-    """Time stands still, because the protocol causes events without end at one instant."""
+    """Time stands still, because the protocol causes events without end at one instant, or messages
+    that multiply."""
 
 
 class Simulation:
@@ -180,6 +181,9 @@ class Simulation:
         """The node that last kept the run from being quiet. It probably still does."""
         self._timer_heap: list[Wake] = []
         self._max_events = max_events or endless.max_events(network.nodes)
+        self._max_flights = max(
+            self._max_events, endless.max_copies(network.nodes, self._multicast_count)
+        )
         self.nodes = [self._node_factory.create(me) for me in range(network.nodes)]
         self.missing = self.unsettled = network.nodes
 
@@ -252,6 +256,9 @@ class Simulation:
                 self._run_instant()
             if len(flat) > block_size:
                 self.recorder.pack()
+                if len(flights) > self._max_flights:
+                    problem = endless.describe_storm(len(flights))
+                    raise StandstillError(f"protocol {self._plugin.name}: {problem}")
         return True
 
     def advance_until_quiet(self, until_ns: int, waits: Callable[[], bool] = bool) -> bool:

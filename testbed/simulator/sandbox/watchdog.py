@@ -12,6 +12,10 @@ PATIENCE_S = 5.0
 """Processor time for one call or one short test. Right solutions take less than 0.5 s."""
 
 
+class Storm(Hung):
+    """A test took too long because the protocol's messages multiply. Its text says so."""
+
+
 @contextmanager
 def time_limit(patience_s: float | None = None) -> Iterator[None]:
     """Raises `Hung` in code that takes too long: by default, more than `PATIENCE_S`. Only the
@@ -61,13 +65,15 @@ def describe_hang(error: Hung, *files: str) -> str:
     """Describes where the code in `files` hung:
     `on_round took over 5 s; is there a loop that never ends? (mine.py, line 12)`. The error's
     notes say in which run."""
+    run = "".join(f" {note}" for note in getattr(error, "__notes__", ()))
+    if isinstance(error, Storm):
+        return f"the test was stopped{run}, because {error}"
     trace = error.__traceback__
     while trace is not None and trace.tb_frame.f_code.co_filename not in files:
         trace = trace.tb_next
     file = trace.tb_frame.f_code.co_filename if trace else None
     method = trace.tb_frame.f_code.co_name if trace else "the test"
     what = "the file" if method == "<module>" else method
-    run = "".join(f" {note}" for note in getattr(error, "__notes__", ()))
     text = f"{what} took over {PATIENCE_S:.0f} s{run}; is there an infinite loop?"
     named = Hung(text).with_traceback(error.__traceback__)
     return error_location.describe_error_in(named, file).removeprefix("Hung: ")

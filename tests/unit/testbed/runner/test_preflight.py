@@ -18,6 +18,21 @@ from testbed.teaching.grading import assignment
 pytestmark = pytest.mark.long
 
 RIGHT = assignment.make_model_answer(assignment.load("push"))
+FLOOD = """
+from agents.api import Send
+from agents.protocols.push import Push
+
+class Flood(Push):
+    def on_message(self, message, sender, now):
+        peers = self.rng.sample(self.view.everyone, 3)
+        copies = [Send(peer, message) for peer in peers if peer != self.view.me]
+        return [*super().on_message(message, sender, now), *copies]
+
+    @classmethod
+    def stops_by_itself(cls, options):
+        return False
+"""
+"""It also forwards duplicates."""
 
 
 def latency(folder: Path, old: str, new: str) -> Experiment:
@@ -33,6 +48,17 @@ def test_a_call_that_never_returns_ends_the_command_with_its_line(
     monkeypatch.setattr(watchdog, "PATIENCE_S", 0.5)
     with pytest.raises(UsageError, match=r"mine: on_round took over .* \(mine.py, line \d+\)"):
         preflight_check(latency(tmp_path, "return sends", "while True: pass").cells)
+
+
+@pytest.mark.parametrize("nodes", [4, 64])
+def test_messages_that_multiply_are_not_blamed_on_a_loop(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, nodes: int
+) -> None:
+    monkeypatch.setattr(watchdog, "PATIENCE_S", 0.5)
+    (file := tmp_path / "flood.py").write_text(FLOOD)
+    loaded = experiment.load("latency", protocols=[str(file)], settings=[f"nodes={nodes}"])
+    with pytest.raises(UsageError, match=r"flood: .* the messages multiply, .* its first copy"):
+        preflight_check(loaded.cells)
 
 
 @pytest.mark.thorough

@@ -240,6 +240,19 @@ def test_time_that_stands_still_is_an_error(
         follow(lambda me, call, now: [action] if me == 1 else (), 1.0)
 
 
+def test_messages_that_multiply_are_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("testbed.simulator.events.engine.BLOCK", 100)
+
+    def double(me: NodeId, call: str, now: float) -> list[Action]:
+        return [Send((me + 1) % 4, Word(1, 1))] * 2 if now < 0.35 else []
+
+    graph = Graph.grow(
+        "lan", [Router("r0", 0, None)], [("r0", 4)], receive=Impairment(delay_ms=35, jitter_ms=5)
+    )
+    with pytest.raises(StandstillError, match="protocol scripted: the messages multiply"):
+        follow(double, 0.6, Network(graph), max_events=1000)
+
+
 @pytest.mark.parametrize("mode", MODES)
 def test_rounds_are_those_of_the_udp_driver(mode: str) -> None:
     """The same mode, seed and node give the same ticks: infected at 0.3 here."""
