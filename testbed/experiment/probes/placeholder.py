@@ -22,6 +22,9 @@ from testbed.experiment.programs import catalog
 _NODES = 16
 _ROUNDS = 40
 """Gossip reaches such a group several times over in so many rounds."""
+_SMALL_SIZES = (MAX_SMALL + 1, MAX_SMALL - 1)
+"""They stand for the true size if a protocol rejects a payload that no datagram could hold. Such
+a protocol may rightly fill its datagrams by that length, so it changes as little as possible."""
 _MAX_MULTICASTS = 20
 """A limit on a rate may show only in a stream of multicasts."""
 
@@ -43,8 +46,7 @@ def check_cells(cells: Iterable[Cell], *, in_script: bool = False) -> None:
         variants[source, repr(cell.options), run.payload_bytes, test] = cell
     for (source, _, payload_bytes, test), cell in variants.items():
         setups = []
-        # A protocol need not work with a body that no datagram could hold.
-        for size in payload_bytes, min(payload_bytes, 2 * MAX_SMALL):
+        for size in payload_bytes, *_SMALL_SIZES:
             for setup in dry_run.make_setups(catalog.load(source).protocol, cell, _NODES):
                 setups.append(replace(setup, payload_bytes=size))
         if dry_run.call_in_child(test, dry_run.choose_setup(test, setups)):

@@ -111,3 +111,9 @@ def test_a_payload_without_a_placeholder_needs_no_dry_run(monkeypatch):
     cells = load(PACED, payload_bytes=1200).cells
     monkeypatch.setattr(dry_run, "read_from_child", lambda _: pytest.fail("a dry run"))
     placeholder.check_cells(cells)
+
+
+@pytest.mark.parametrize("most", [1358, 1200])
+def test_a_protocol_that_takes_only_one_datagram_is_tested_too(most):
+    with pytest.raises(UsageError, match="placeholder"):
+        placeholder.check_cells(load(f"assert len(payload) <= {most}; {PACED}").cells)
