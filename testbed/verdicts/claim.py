@@ -353,16 +353,21 @@ class Claim:
         return [self.finding(part, blocks=(f"not run: {because}",)) for part in parts]
 
 
+def describe_arm_conditions(arm: ComparableRuns) -> dict[str, Any]:
+    """Returns the `conditions` of a finding on an arm."""
+    return {
+        "protocol": arm.protocol,
+        **arm.conditions,
+        "options": arm.options,
+        **({"parameters": varied} if (varied := _label_varied_parameters(arm)) else {}),
+        "sizes": arm.sizes,
+    }
+
+
 def _make_arm_fields(arm: ComparableRuns) -> dict[str, Any]:
     """Returns the fields of a finding that describe its runs."""
     return {
-        "conditions": {
-            "protocol": arm.protocol,
-            **arm.conditions,
-            "options": arm.options,
-            **({"parameters": varied} if (varied := _label_varied_parameters(arm)) else {}),
-            "sizes": arm.sizes,
-        },
+        "conditions": describe_arm_conditions(arm),
         "runs": arm.runs,
         "voided": arm.voided,
         "evidence": arm.conditions["evidence"],

@@ -18,6 +18,7 @@ from matplotlib.lines import Line2D
 
 from testbed.analysis.stats import growth_classes
 from testbed.analysis.stats.estimates import Estimate
+from testbed.evaluation.growth_rates import GrowthVerdicts
 from testbed.evaluation.rows import cell_row, measurement_checks, row_settings
 from testbed.records.tables import RunTables
 from testbed.reports.plots.general import (
@@ -93,17 +94,17 @@ def make_growth_series(
         cells = tuple(replace(cell, evidence="simulated") for cell in arm.cells)
         simulated.append(replace(arm, cells=cells))
     all_series = []
+    verdicts = GrowthVerdicts(tables, arms, metric)
     for arm, name in zip(arms, row_settings.name_arms(simulated), strict=True):
         series = make_series(tables, arm, name, [metric])
-        all_series.append(series._replace(remark=_describe_growth(series, metric)))
+        all_series.append(series._replace(remark=_describe_growth(series, verdicts)))
     return all_series
 
 
-def _describe_growth(series: Series, metric: str) -> str:
-    """Returns words such as "grows like N"; "" if the claims' classification finds no rate."""
-    growth = growth_classes.Growth(series.estimate_means(metric))
-    is_complete = len(growth.means) == len(series.cells) and not series.arm.blocks()
-    if not is_complete or growth.law == growth_classes.UNDECIDED:
+def _describe_growth(series: Series, verdicts: GrowthVerdicts) -> str:
+    """Returns words such as "grows like N"; "" unless a verdict confirms the rate."""
+    growth = growth_classes.Growth(series.estimate_means(verdicts.metric))
+    if len(growth.means) < len(series.cells) or not verdicts.confirm(series.arm, growth):
         return ""
     if growth.law == growth_classes.POWER:
         return f"{'grows' if growth.exponent.value > 0 else 'falls'} like a power of N"

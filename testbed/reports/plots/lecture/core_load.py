@@ -109,7 +109,7 @@ def _describe_growth(series: by_size.Series, name: str) -> str:
         exponent = estimates.exponent([*loads], [*loads.values()])
         numbers = exponent.value, *exponent.interval(mean_intervals.LEVEL)
         a, low, high = (round(x, 3) + 0.0 for x in numbers)  # adding 0.0 turns -0.0 into 0.0
-        parts.append(f"grows like Nᵃ, a = {a:.3f} [{low:.3f}, {high:.3f}]")
+        parts.append(f"fitted Nᵃ with a = {a:.3f} [{low:.3f}, {high:.3f}]")
     predicted = {n: predict_mean(cell, CORE_LOAD_METRIC) for n, cell in series.cells.items()}
     if all(load > 0 for load in predicted.values()):
         parts.append(_describe_prediction(series.arm, predicted))

@@ -13,7 +13,10 @@ import pytest
 from matplotlib.colors import to_hex
 from pytest import approx
 
+import testbed
 from testbed.claims.lecture import node_failure
+from testbed.evaluation.expect import growth_claims
+from testbed.evaluation.growth_rates import GrowthVerdicts
 from testbed.evaluation.rows import cell_summary
 from testbed.records.derived_tables import label_cells
 from testbed.reports import plots
@@ -27,6 +30,7 @@ from testbed.reports.plots.lecture import (
 )
 from testbed.reports.plots.standard import infection_curve, overview
 from testbed.reports.plots.style import theme
+from testbed.runner.stored import later_claims
 from tests import synthetic
 from tests.plain_epidemic import Epidemic
 from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
@@ -140,7 +144,9 @@ def test_simulated_means_are_drawn_only_beyond_the_emulated_sizes(tmp_path) -> N
         (lambda n: 40, "push: constant"),
     ],
 )
-def test_the_legend_states_the_measured_growth_rate(law, entry) -> None:
+def test_the_legend_words_a_confirmed_growth_rate(law, entry, monkeypatch) -> None:
+    monkeypatch.setattr(GrowthVerdicts, "confirm", lambda *_: True)  # C1 doubts these made-up runs
+
     def draw(nodes, fan_out, rng):
         time = law(nodes) + rng.random()
         return Epidemic([0, *[time] * (nodes - 1)], [-1] + [0] * (nodes - 1), [], [])
@@ -148,6 +154,23 @@ def test_the_legend_states_the_measured_growth_rate(law, entry) -> None:
     tables = synthetic.latency((4, 8, 16, 32, 64), 10, protocols={"push": draw})
     (axes,) = panels(dissemination_time, tables)
     assert legend(axes)[0] == entry
+
+
+def test_the_legend_states_no_growth_rate_that_a_verdict_leaves_open(tmp_path) -> None:
+    def name_line(tables):
+        (axes,) = panels(core_load, tables)
+        return legend(axes)[0]
+
+    common = {"protocols": "push", "seed": 1, "results": tmp_path, "plots": False}
+    too_few_sizes = testbed.simulate("core_load", nodes=[16, 32, 64], **common)
+    assert name_line(too_few_sizes.tables) == "push"
+
+    result = testbed.simulate("core_load", nodes=[8, 16, 32, 64, 128], **common)
+    assert name_line(result.tables) == "push: grows like N"  # C11 holds
+    claim = "core_packets_per_round = O(N)"  # its test is stricter
+    [claimed] = later_claims.apply_claims(result.run_dir, [result.tables], [claim])
+    [verdict] = growth_claims.evaluate_growth_rates(cell_summary.summarize_cells(claimed))
+    assert (verdict.verdict, name_line(claimed)) == ("inconclusive", "push")
 
 
 def test_the_file_of_core_loads_has_the_prediction_for_each_kind_of_evidence(tmp_path) -> None:
