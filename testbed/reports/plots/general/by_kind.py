@@ -1,10 +1,11 @@
 """Prepares the plot of results that mix kinds of run, such as single multicasts and saturated runs.
 Interactive sessions have such results. Each metric is drawn from the cells of one kind."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from testbed.evaluation.rows import run_kinds
+from testbed.evaluation.rows import figures, run_kinds
+from testbed.evaluation.rows.cell_row import Row
 from testbed.reports.plots.general import layout
 from testbed.reports.plots.general.cells import PlotCell
 from testbed.reports.plots.view import View
@@ -20,7 +21,12 @@ def assign_metrics(cells: Sequence[PlotCell], view: View) -> tuple[Sequence[Plot
     first kind that has it. Nothing changes if there is only one kind, or if the view compares the
     kinds.
     """
-    rows_by_kind = run_kinds.split_by_kind([cell.row for cell in cells])
+    return _assign_to_kinds(cells, view, run_kinds.split_by_kind([cell.row for cell in cells]))
+
+
+def _assign_to_kinds(
+    cells: Sequence[PlotCell], view: View, rows_by_kind: Mapping[str, Sequence[Row]]
+) -> tuple[Sequence[PlotCell], View]:
     if len(rows_by_kind) < 2 or _KIND_SETTINGS & {view.x, view.hue, view.col}:
         return cells, view
     cells_by_kind = {
@@ -57,3 +63,39 @@ def assign_metrics(cells: Sequence[PlotCell], view: View) -> tuple[Sequence[Plot
     return (
         (drawn_cells, replace(view, y=tuple(kind_of_metric))) if kind_of_metric else (cells, view)
     )
+
+
+def assign_joined_metrics(cells: Sequence[PlotCell], view: View) -> Sequence[PlotCell]:
+    """Returns the cells for a plot of the metrics `view.y` against each other. The metrics are
+    assigned as in `assign_metrics`, also across results, unless no configuration would then have
+    all of them."""
+    rows_by_kind: dict[str, list[Row]] = {}
+    for cell in sorted(cells, key=_is_saturated):
+        rows_by_kind.setdefault(run_kinds.classify_row(cell.row), []).append(cell.row)
+    assigned, _ = _assign_to_kinds(cells, view, rows_by_kind)
+    for joined in join_cells(assigned).values():
+        if all(any(cell.shows(name) for cell in joined) for name in view.y):
+            return assigned
+    return [cell for cell in cells if all(name in cell.row for name in view.y)] or cells
+
+
+def join_cells(cells: Sequence[PlotCell]) -> dict[PlotCell, list[PlotCell]]:
+    """Groups the cells that have the same settings, but supply different metrics. Each group is
+    represented by its first cell, which is a saturated one only if there is no other."""
+    joined: dict[PlotCell, list[PlotCell]] = {}
+    groups_by_settings: dict[frozenset[object], list[PlotCell]] = {}
+    for cell in sorted(cells, key=_is_saturated):
+        if cell.metrics is None:
+            joined[cell] = [cell]
+            continue
+        group = groups_by_settings.setdefault(frozenset(cell.settings.items()), [])
+        if any(each.metrics == cell.metrics for each in group):
+            joined[cell] = [cell]
+        else:
+            group.append(cell)
+            joined[group[0]] = group
+    return joined
+
+
+def _is_saturated(cell: PlotCell) -> bool:
+    return figures.is_saturated([cell.row])

@@ -2,7 +2,7 @@
 
 Each cell is a point with both intervals, and a swept setting joins its cells to a curve. Cells are
 rivals if they differ only in the protocol and its options. A ring marks each cell that no rival
-beats.
+beats. If the two metrics come from different kinds of run, a point joins a cell of each kind.
 """
 
 import math
@@ -22,6 +22,7 @@ from testbed.errors import UsageError
 from testbed.evaluation.effects import pareto
 from testbed.evaluation.rows import figures, measurement_checks
 from testbed.reports.plots.general import (
+    by_kind,
     drawing,
     labels,
     layout,
@@ -65,7 +66,6 @@ def has_metric_as_x(cells: Sequence[PlotCell], view: View) -> bool:
 def draw(cells: Sequence[PlotCell], view: View, note: str = "") -> Figure:
     """Draws the metrics `view.y`, or else the time, against the metric `view.x`. Raises
     `UsageError` if the cells lack a metric or setting, or if no cell has both metrics."""
-    cells = make_comparable(cells)
     x = name_lookup.resolve_metric(cells, view.x, role="x")
     default_y = [name for name in layout.choose_default_metrics(cells)[0] if name != x]
     is_time = metrics.load(x).UNIT in ("periods", "seconds")
@@ -74,6 +74,7 @@ def draw(cells: Sequence[PlotCell], view: View, note: str = "") -> Figure:
         raise UsageError(
             f"{spell_option('x', x)}: choose a different metric for {spell_option('y')}"
         )
+    cells = make_comparable(by_kind.assign_joined_metrics(cells, replace(view, y=(x, *y))))
     plot = TradeOffPlot.lay_out(cells, [x], y, view)
     x_label, *y_labels = (labels.describe_metric(name, cells)[0] for name in plot.layout.y)
     if not any(map(plot.placed_cells, plot.grid.values())):
@@ -112,9 +113,23 @@ class TradeOffPlot(drawing.Plot):
         return cls(cells, roles, lambda cell, metric: math.nan, x_metrics=tuple(x))
 
     @cached_property
+    def joined_cells(self) -> Mapping[PlotCell, Sequence[PlotCell]]:
+        """For the cell that represents a point, the cells that supply its metrics."""
+        return by_kind.join_cells(self.cells)
+
+    def get_point(self, metric: str, cell: PlotCell) -> Point:
+        """Returns one coordinate of a cell's point, which is NaN if no run has measured it."""
+        for each in self.joined_cells[cell]:
+            if each.shows(metric):
+                return self.points[metric, each]
+        return Point(
+            cell, metric, figures.Mean(math.nan, math.nan, math.nan, 0), math.nan, 0, math.nan
+        )
+
+    @cached_property
     def grid(self) -> Mapping[tuple[int, int], Panel]:
         y_metrics = self.layout.y[len(self.x_metrics) :]
-        cell_groups = group_cells(self.cells, self.layout.col).values()
+        cell_groups = group_cells([*self.joined_cells], self.layout.col).values()
         panels = [
             Panel(y, (x,), cells) for y, x, cells in product(y_metrics, self.x_metrics, cell_groups)
         ]
@@ -126,7 +141,7 @@ class TradeOffPlot(drawing.Plot):
     def reach_metrics(self) -> list[str]:
         """The metric of how much arrived, if some cell lost something. A cell that is fast or cheap
         because it delivers less beats no rival."""
-        rows = [cell.row for cell in self.cells if figures.has_result(cell.row)]
+        rows = [cell.row for cell in self.joined_cells if figures.has_result(cell.row)]
         stated = figures.choose_summary_figures(rows)
         if (
             not stated.topic
@@ -141,7 +156,7 @@ class TradeOffPlot(drawing.Plot):
         """By the metrics of x and y, the cells that have rivals, and that none of these beats."""
         found: dict[tuple[str, str], set[PlotCell]] = {}
         for x, y in {(panel.x[0], panel.metric) for panel in self.grid.values()}:
-            cells = self.placed_cells(Panel(y, (x,), self.cells))
+            cells = self.placed_cells(Panel(y, (x,), [*self.joined_cells]))
             found[x, y] = set()
             for rivals in group_cells(cells, find_conditions(self.cells)).values():
                 if len(rivals) > 1 and pareto.get_cost_sign(x) and pareto.get_cost_sign(y):
@@ -150,11 +165,11 @@ class TradeOffPlot(drawing.Plot):
         return found
 
     def _make_rival(self, cell: PlotCell, x: str, y: str) -> pareto.Candidate:
-        means = {
-            name: figures.make_figure(name).mean(cell.row) for name in (x, y, *self.reach_metrics)
-        }
-        censored = {name: self.points[name, cell] for name in (x, y)}
-        censored = {name: point for name, point in censored.items() if point.unfinished}
+        coordinates = {name: self.get_point(name, cell) for name in (x, y)}
+        rows = dict.fromkeys(self.reach_metrics, cell.row)
+        rows |= {name: point.cell.row for name, point in coordinates.items()}
+        means = {name: figures.make_figure(name).mean(row) for name, row in rows.items()}
+        censored = {name: point for name, point in coordinates.items() if point.unfinished}
         for name, point in censored.items():
             means[name] = figures.Mean(point.value, point.value, point.value, point.mean.runs)
         return pareto.Candidate(cell.row, means, frozenset(censored))
@@ -164,8 +179,8 @@ class TradeOffPlot(drawing.Plot):
         return [
             cell
             for cell in panel.cells
-            if math.isfinite(self.points[panel.x[0], cell].value)
-            and not math.isnan(self.points[panel.metric, cell].value)
+            if math.isfinite(self.get_point(panel.x[0], cell).value)
+            and not math.isnan(self.get_point(panel.metric, cell).value)
         ]
 
     def choose_style(self, cell: PlotCell) -> marks.Style:
@@ -186,7 +201,7 @@ class TradeOffPlot(drawing.Plot):
         for axis_name, metric, other in (("x", x, y), ("y", y, x)):
             self._set_up_metric_axis(axes, axis_name, metric, panel_size)
             positions = {
-                cell: [self.points[other, cell].value] for cell in self.placed_cells(panel)
+                cell: [self.get_point(other, cell).value] for cell in self.placed_cells(panel)
             }
             self._draw_bounds(axes, axis_name, metric, positions)
         cells, unbeaten = self.placed_cells(panel), self.unbeaten[x, y]
@@ -202,12 +217,12 @@ class TradeOffPlot(drawing.Plot):
         names = [
             point_names.Name(
                 self._name_point(cell) if cell in named_cells else "",
-                (self.points[x, cell].value, self.points[y, cell].value),
+                (self.get_point(x, cell).value, self.get_point(y, cell).value),
                 self.choose_style(cell)["color"],
                 cell in unbeaten,
             )
             for cell in cells
-            if math.isfinite(self.points[y, cell].value)
+            if math.isfinite(self.get_point(y, cell).value)
         ]
         self.omitted_name_count += point_names.write_names(axes, names, panel_size)
         self._set_panel_title(axes, panel, panel_size)
@@ -217,7 +232,7 @@ class TradeOffPlot(drawing.Plot):
         return []
 
     def _list_values(self, cells: Sequence[PlotCell], *names: str) -> list[list[float]]:
-        return [[self.points[name, cell].value for cell in cells] for name in names]
+        return [[self.get_point(name, cell).value for cell in cells] for name in names]
 
     def _draw_points(self, axes: Axes, series: Sequence[PlotCell], x: str, y: str) -> None:
         """Draws the markers, the intervals and the arrows of lower bounds in both directions."""
@@ -227,9 +242,11 @@ class TradeOffPlot(drawing.Plot):
         for cells in cells_by_style.values():
             style = self.choose_style(cells[0]) | {"ls": "none"}
             for metric, other in ((x, y), (y, x)):
-                placed = [cell for cell in cells if math.isfinite(self.points[other, cell].value)]
+                placed = [
+                    cell for cell in cells if math.isfinite(self.get_point(other, cell).value)
+                ]
                 (positions,) = self._list_values(placed, other)
-                points = [self.points[metric, cell] for cell in placed]
+                points = [self.get_point(metric, cell) for cell in placed]
                 marks.Pen(axes, sideways=metric == x).draw_series(positions, points, style, "")
 
     def _choose_scale(
@@ -278,9 +295,14 @@ class TradeOffPlot(drawing.Plot):
                 yield (
                     f"No point is marked, because neither high nor low values of {name} are better."
                 )
+        for name in self.layout.y:
+            shown = [cell.row for cell in self.select_cells_showing(name)]
+            if not measurement_checks.is_comparable_load(name, shown):
+                yield (
+                    "Loads and costs that were measured over unequal periods are ranked separately."
+                )
+                break
         rows = [cell.row for cell in self.cells]
-        if any(not measurement_checks.is_comparable_load(name, rows) for name in self.layout.y):
-            yield "Loads and costs that were measured over unequal periods are ranked separately."
         if any(
             name.startswith(("core_", "between_groups_", "busiest_router_"))
             for name in self.layout.y
@@ -294,15 +316,15 @@ class TradeOffPlot(drawing.Plot):
             for cell in {*panel.cells} - {*self.placed_cells(panel)}
         }
         if unplaced:
-            yield (
-                f"Not drawn because a value is missing: {len(unplaced)} of {len(self.cells)} cells."
-            )
+            total = len(self.joined_cells)
+            yield f"Not drawn because a value is missing: {len(unplaced)} of {total} cells."
         if self.omitted_name_count:
             yield "Names that do not fit here are in the CSV file."
 
     def _make_table(self) -> pd.DataFrame:
         """Adds the column `unbeaten`: whether the cell has a ring in some panel."""
         ringed_cells = set[PlotCell]().union(*self.unbeaten.values())
+        ringed_cells.update(*(self.joined_cells[cell] for cell in ringed_cells))
         flags = [cell in ringed_cells for _, cell in self.points]
         return super()._make_table().assign(unbeaten=flags)
 

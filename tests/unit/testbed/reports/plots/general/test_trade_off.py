@@ -165,3 +165,20 @@ def test_a_long_name_is_nearest_to_its_own_point(size):
     written = [text for text in axes.texts if text.get_text()]
     middles = [text.get_window_extent().get_points().mean(axis=0) for text in written]
     assert [((centres - middle) ** 2).sum(axis=1).argmin() for middle in middles] == [0, 1, 2]
+
+
+@pytest.mark.parametrize(("x", "y"), [(LOAD, TIME), (TIME, LOAD)])
+def test_a_point_joins_the_time_of_rumors_and_the_load_of_saturated_runs(runs, x, y):
+    common = "nodes=8", "protocol=push", "fan_out=1,3"
+    results = runs("latency", *common, "repeats=4"), runs("core_load", *common, "rounds=10")
+    means = {}
+    for metric, tables in zip((TIME, LOAD), results, strict=True):
+        means[metric] = [row[metric]["mean"] for row in cell_summary.summarize_cells(tables)]
+    of_script = [replace(each, manifest={**each.manifest, "script": {}}) for each in results]
+    for tables in (of_script, results):
+        figure = overview.draw(tables, View(x=x, y=(y,)))
+        (axes,) = figure.axes
+        assert lines(axes, "curve") == [[*zip(means[x], means[y], strict=True)]]
+        labels = " ".join(f"{axes.get_xlabel()} {axes.get_ylabel()}".split())
+        assert "while all hosts gossip" in labels and "spreads" not in labels
+        assert "Not drawn" not in text_of(figure)
