@@ -32,6 +32,14 @@ def load_tables(run_dir: Path) -> list[RunTables]:
     return stored_claims.leave_open_if_unfinished(run_dir, loaded)
 
 
+def list_missing_directories(run_dir: Path) -> list[Path]:
+    """Returns the run directories of a validation that are gone; none for any other result."""
+    if is_sweep(run_dir):
+        return []
+    experiments = [path for path in list_run_directories(run_dir) if path != run_dir]
+    return [path for path in experiments if not run_directory.is_complete_run(path)]
+
+
 def list_run_directories(run_dir: Path) -> list[Path]:
     """Returns the current paths of a validation's run directories, which may have been moved. For
     any other result, returns only `run_dir`."""

@@ -15,11 +15,11 @@ from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
-from urllib.parse import parse_qs, unquote, urlsplit
+from urllib.parse import parse_qs, quote, unquote, urlsplit
 
 from testbed.errors import TestbedError, UsageError
 from testbed.records import atomic_files, listing, run_directory, unfinished
-from testbed.reports.html import list_entries, rendering
+from testbed.reports.html import list_entries, rendering, run_page
 from testbed.reports.html.list_entries import Entry
 lazy from testbed.evaluation.effects import differences
 lazy from testbed.evaluation.stored import compared_results, result_tables
@@ -32,6 +32,11 @@ ANSWER_S = 1.0
 """How long the server looks for missing headlines before it answers."""
 KEPT_REPORTS = 8
 """So many reports stay in memory. That of a validation takes seconds to make, and a few MB."""
+STORED = "stored"
+"""The first part of the address of a result's stored `report.html`."""
+_SANDBOX = "sandbox; default-src 'none'; img-src data:; style-src 'unsafe-inline'"
+"""The security policy for a stored page, which a stranger may have written. It can run no script
+and load nothing, and its links send no address, which would reveal the token."""
 
 
 class ResultsServer(ThreadingHTTPServer):
@@ -133,6 +138,10 @@ class ResultsServer(ThreadingHTTPServer):
                 return "application/json", json.dumps(self.news())
             case ["run", _, path]:
                 return "text/html", self._render_report(self.folder / self.run(path).path)
+            case [place, _, path] if place == STORED:
+                file = self.folder / self.run(path).path / run_page.NAME
+                if _is_stored_report(file):
+                    return "text/html", file.read_text("utf-8", "replace")
             case ["compare", _, ""]:
                 chosen = [self.run(path) for path in parse_qs(asked.query).get("run", ())]
                 if len(chosen) != 2:
@@ -141,8 +150,12 @@ class ResultsServer(ThreadingHTTPServer):
         raise UsageError(f"{asked.path}: there is no such page")
 
     def _render_report(self, run_dir: Path) -> str:
+        stored_report = ""
+        if _is_stored_report(run_dir / run_page.NAME):
+            path = quote(run_dir.relative_to(self.folder).as_posix())
+            stored_report = f"/{STORED}/{path}?token={self.token}"
         with self.reading:
-            return self._render_kept(run_dir, self.address, _describe_files(run_dir))
+            return self._render_kept(run_dir, self.address, stored_report, _describe_files(run_dir))
 
     def _render_comparison(self, chosen: list[Entry]) -> str:
         """Returns the page that compares the newer of two results with the older."""
@@ -155,12 +168,16 @@ class ResultsServer(ThreadingHTTPServer):
             )
 
 
-def _render_version(run_dir: Path, home: str, _files: object) -> str:
+def _is_stored_report(file: Path) -> bool:
+    return file.is_file() and not file.is_symlink()  # a link could lead to any private file
+
+
+def _render_version(run_dir: Path, home: str, stored_report: str, _files: object) -> str:
     """Returns the report of a result. `_files` tells the versions of the result apart.
 
-    A stored `report.html` is never served: it may be outdated, or have a stranger's scripts.
+    A stored `report.html` may be outdated, so the page links to it only if runs are missing.
     """
-    return html.text(run_dir, home=home)
+    return html.text(run_dir, home=home, stored_report=stored_report)
 
 
 def _describe_files(run_dir: Path) -> frozenset[tuple[Path, int, int]]:
@@ -209,6 +226,8 @@ class Request(BaseHTTPRequestHandler):
             self.send_header("Content-Length", str(len(data)))
             self.send_header("Cache-Control", "no-store")
             self.send_header("X-Content-Type-Options", "nosniff")
+            if unquote(urlsplit(self.path).path).strip("/").startswith(STORED):
+                self.send_header("Content-Security-Policy", _SANDBOX)
             self.end_headers()
             self.wfile.write(data)
 

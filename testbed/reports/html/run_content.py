@@ -1,8 +1,8 @@
 """Reads the content of the report of a run or a validation from its directory.
 
 A validation is the result of `testbed validate`, and has a run directory for each experiment. If
-some of these directories have been deleted, the report shows the verdicts without those runs, and a
-note says so.
+some of these directories have been deleted, the report shows the verdicts without those runs, and
+one note says so.
 """
 
 from collections.abc import Mapping, Sequence
@@ -35,7 +35,7 @@ from testbed.reports.html.replays import interleave_replays, limit_replays
 from testbed.reports.html.sweep_content import load_sweep_content
 from testbed.reports.terminal import clock_lines, text_tables
 from testbed.reports.terminal.validation_summary import make_summary
-from testbed.spelling import MAX_NAMED
+from testbed.spelling import MAX_NAMED, join_or_count
 from testbed.summary.answer import assembly
 from testbed.summary.notes import make_sentences
 from testbed.summary.verdicts import wording
@@ -109,23 +109,33 @@ def load_content(
         seed=manifest.get("seed", 0),
         machine=describe_machine(manifest),
         notes=notes,
+        missing_runs=_describe_missing_runs(run_dir),
     )
     return content, tables
 
 
 def _load_tables(run_dir: Path) -> tuple[list[RunTables], list[str]]:
     """Loads the tables of a run, or of a validation's experiments. Also returns a note on each of
-    these experiments that cannot be read."""
+    these experiments that is damaged."""
     paths = result_tables.list_run_directories(run_dir)
     if paths == [run_dir]:
         return result_tables.load_tables(run_dir), []
     loaded, notes = [], []
-    for path in paths:
+    for path in filter(run_directory.is_complete_run, paths):
         try:
             loaded.append(analysis_cache.load_tables(path))
         except RunError as error:
             notes.append(f"Some runs are not shown: {error}.")
     return loaded, notes
+
+
+def _describe_missing_runs(run_dir: Path) -> str:
+    """Returns a note on the experiments of a validation whose directories are gone, or ""."""
+    missing = result_tables.list_missing_directories(run_dir)
+    if not missing:
+        return ""
+    names = join_or_count([*dict.fromkeys(path.parent.name for path in missing)], "experiments")
+    return f"The runs of {names} are not shown, because their directories are missing."
 
 
 def _reject_metrics_for_validation(run_dir: Path, tables: Sequence[RunTables]) -> NoReturn:

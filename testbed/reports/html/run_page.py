@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import re
 import tempfile
+import warnings
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from testbed import spelling
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 
 if TYPE_CHECKING:
     from testbed.records.tables import RunTables
@@ -41,11 +42,12 @@ def write(
     in .csv, .md, .tex or .txt the table. `metrics` replace the stored choice of columns. With
     `runs`, the file gets a row of CSV for each run. With `by`, the table has the load of each
     "router" or "level". `loaded` are the result's tables with claims that were stated after the
-    runs.
+    runs. A validation that has lost the runs of an experiment keeps its stored page.
 
     Raises `UsageError` for another format or an unknown metric, `RunError` for a run that cannot be
     read, and `ResultsError` if the disk is full.
     """
+    from testbed.evaluation.stored.result_tables import list_missing_directories
     from testbed.experiment.expect import metric_names
 
     file, metrics = file or run_dir / NAME, metric_names.parse_names(metrics)
@@ -79,6 +81,11 @@ def write(
     _refuse_other_format(
         file, ".html for the page, .gif for an animation, or .csv, .md, .tex or .txt for the table"
     )
+    is_stored = file.is_file() and file.resolve() == (run_dir / NAME).resolve()
+    if is_stored and (missing := list_missing_directories(run_dir)):
+        message = f"{file} was kept, because a new page would lack the runs in {missing[0]}"
+        warnings.warn(message, Notice, stacklevel=2)
+        return file
     return _write_file(file, text(run_dir, metrics, loaded=loaded, by=by))
 
 
@@ -93,10 +100,12 @@ def text(
     loaded: Sequence[RunTables] = (),
     home: str = "",
     by: str = "",
+    stored_report: str = "",
 ) -> str:
     """Returns the HTML page of a run directory or a sweep, with these `metrics` in place of the
-    stored choice. `home` is the address of a list to link to. `by` adds the load of each
-    "router" or "level". Raises `RunError` for a result that cannot be read."""
+    stored choice. `home` is the address of a list to link to, and `stored_report` that of a page
+    that still has the runs which are now missing. `by` adds the load of each "router" or "level".
+    Raises `RunError` for a result that cannot be read."""
     from testbed import claims
     from testbed.evaluation.stored import stored_claims
     from testbed.experiment.plugin_index import read_plot_title
@@ -151,6 +160,7 @@ def text(
         "report.html",
         run=page,
         name=read_name(run_dir),
+        stored_report=stored_report,
         home=home,
         **effects_table.make_template_values(page._answer),
         networks=list_texts(networks),

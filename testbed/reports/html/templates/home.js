@@ -11,6 +11,7 @@ function applyFilter() {
     const text = row.textContent.toLowerCase();
     row.hidden = !words.every((word) => text.includes(word));
   }
+  document.querySelector("#no-match").hidden = !rows.length || rows.some((row) => !row.hidden);
 }
 filter.addEventListener("input", () => {
   applyFilter();

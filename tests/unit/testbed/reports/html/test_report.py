@@ -100,7 +100,7 @@ def test_a_validation_whose_runs_are_gone_still_shows_its_verdicts(stored: Path,
     page = Page(Path(said["report"]).read_text())
     assert "C11: uniform choice" in page.text
     assert "rounds to all" in page.text  # of the runs that are left
-    assert re.search(r"Some runs are not shown: \S*core_load\S* missing", page.text)
+    assert "The runs of core_load are not shown" in page.text
 
 
 @pytest.mark.thorough

@@ -24,6 +24,7 @@ import pytest
 from agents import registry
 from testbed import experiment
 from testbed.cli import main
+from testbed.errors import Notice
 from testbed.evaluation.stored import result_tables
 from testbed.progress import Progress
 from testbed.records import atomic_files, provenance, run_directory
@@ -100,11 +101,36 @@ def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
     assert text.count(RUN) == text.count(OTHER) == 1  # in the heads, they would widen the table
 
 
+def test_a_validation_without_its_runs_has_one_note_and_links_to_its_stored_report(
+    home: ResultsServer,
+) -> None:
+    validation = next(run.path for run in home.runs() if run.path.startswith("validation/"))
+    for folder in result_tables.list_run_directories(home.folder / validation):
+        shutil.rmtree(folder)
+    stored = home.folder / validation / "report.html"
+    stored.write_text("the whole report")
+    page = Page(get(home, f"/run/{validation}")[1])
+    assert page.text.count("not shown") == 1
+    assert "runs are valid" not in page.text and "on time" not in page.text
+    [link] = [each for each in page.addresses if each.startswith("/stored/")]
+    with urlopen(f"http://{LOOPBACK}:{home.server_port}{link}") as answer:
+        assert answer.read() == b"the whole report"
+        assert answer.headers["Content-Security-Policy"].startswith("sandbox;")
+    assert get(home, f"/stored/{validation}", token="wrong")[0] == 403
+
+    with pytest.warns(Notice, match="was kept"):
+        assert html.write(home.folder / validation).read_text() == "the whole report"
+
+    stored.unlink()
+    stored.symlink_to(home.folder / RUN / "manifest.json")
+    assert get(home, f"/stored/{validation}")[0] == 404
+
+
 def test_a_report_is_made_again_only_after_its_result_has_changed(
     home: ResultsServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     versions = iter(range(99))
-    monkeypatch.setattr(html, "text", lambda run_dir, home: f"version {next(versions)}")
+    monkeypatch.setattr(html, "text", lambda run_dir, **links: f"version {next(versions)}")
     validation = next(run.path for run in home.runs() if run.path.startswith("validation/"))
     experiment_dir = result_tables.list_run_directories(home.folder / validation)[0]
     assert get(home, f"/run/{validation}")[1] == "version 0"
@@ -123,7 +149,7 @@ def test_ctrl_c_waits_for_the_page_that_is_being_drawn(
     """Python aborts if it exits while another thread is inside matplotlib."""
     started, drawn = threading.Event(), threading.Event()
 
-    def draw(run_dir, home):
+    def draw(run_dir, **links):
         started.set()
         time.sleep(0.5)
         drawn.set()
@@ -379,6 +405,21 @@ def test_the_list_is_filtered_and_two_ticked_runs_are_compared(home: ResultsServ
     assert found["shown"] and all("latency" in text for text in found["shown"])
     assert (found["before"], found["after"], found["ticked"]) == (True, False, 2)
     assert found["asked"].count("run=latency") == 2
+
+
+@pytest.mark.browser
+def test_the_list_shows_whole_summaries_and_says_if_nothing_matches(home: ResultsServer) -> None:
+    for run in home.runs():
+        run_directory.store_headline(home.folder / run.path, "A long summary. " * 60)
+    with opened(home.address, home.folder.parent / "browser") as page:
+        found = page.do("""
+            const summary = document.querySelector(".runs b");
+            const isWhole = summary.scrollHeight <= summary.clientHeight;
+            const before = document.body.innerText.includes("No run matches");
+            filter.value = "nonexistent";
+            filter.dispatchEvent(new Event("input"));
+            return [isWhole, before, document.body.innerText.includes("No run matches")];""")
+    assert found == [True, False, True]
 
 
 @pytest.mark.browser
