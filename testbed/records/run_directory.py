@@ -45,7 +45,7 @@ MANIFEST = "manifest.json"
 file."""
 HEADLINE = "headline.txt"
 """The file with the short summary of the result."""
-_HEADLINE_VERSION_FILE, _HEADLINE_VERSION = ".headline-version", "10"
+_HEADLINE_VERSION_FILE, _HEADLINE_VERSION = ".headline-version", "11"
 """The file that says which version of the code wrote a stored headline, and the current version.
 Raise it when stored headlines become wrong, so that they are computed again."""
 SWEEP = "sweep.json"

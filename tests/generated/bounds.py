@@ -16,7 +16,7 @@ from tests.generated.screen import NUMBER, Screen, Untrue, number, require, show
 HEAD = "expected by the experiment"
 BOUND = rf"(\w+) (?:= ({NUMBER})|(?:at least ({NUMBER}))?(?: and )?(?:at most ({NUMBER}))?)"
 SUM = (
-    r"(\d+) of (\d+) bounds (?:is|are) kept(?:, (\d+) \w+ broken)?(?:, (\d+) \w+ still open)?"
+    r"(\d+) of (\d+) limits holds?(?:, (\d+) \w+ refuted)?(?:, (\d+) \w+ open)?"
     rf"(?:, with a cost counted {tables.UNTIL})?\."
 )
 ALPHA = 0.05
@@ -26,10 +26,10 @@ def check(screen: Screen, sentence: str, cells: Sequence[Cell], goes_on: tables.
     """`sentence` is the first one of the headline. Returns the exit status that the bounds give."""
     rows = [row for row in screen.verdicts if HEAD in row]
     words = Counter(row["verdict"] for row in rows)
-    if all_open := re.fullmatch(r"The (?:(\d+) bounds are|bound is) still open\.", sentence):
-        sentence = "0 of {0} bounds are kept, {0} are still open.".format(all_open[1] or 1)
-    sentence = sentence.replace("The bound is kept", "1 of 1 bounds is kept")
-    sentence = sentence.replace("The bound is broken", "0 of 1 bounds are kept, 1 is broken")
+    if all_open := re.fullmatch(r"The (?:(\d+) limits are|limit is) open\.", sentence):
+        sentence = "0 of {0} limits hold, {0} are open.".format(all_open[1] or 1)
+    sentence = sentence.replace("The limit holds", "1 of 1 limits holds")
+    sentence = sentence.replace("The limit is refuted", "0 of 1 limits hold, 1 is refuted")
     found = re.fullmatch(SUM, sentence)
     if not found:
         raise Untrue(f"the sentence on bounds is not understood: {sentence!r}")

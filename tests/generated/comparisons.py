@@ -156,7 +156,7 @@ def check_printed(sentences: Sequence[str], effects: Sequence[Effect], screen: S
         due = sentence[1:]  # a footnote has no capital letter
         if re.match("The experiment (also )?has the fault", sentence):
             due = "faults: "
-        elif re.search(r": \d+ of \d+ runs broke it| broke the bound ", sentence):
+        elif re.search(r": \d+ of \d+ runs broke it|^The limit .+ is refuted for ", sentence):
             due = " refuted "  # `bounds.check_lines` checks the lines that replace it
         elif choice := re.search(r"he cheapest that meets .+? (is .+?), with ", sentence):
             due = choice[1]

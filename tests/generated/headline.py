@@ -392,7 +392,7 @@ class Headline:
         phrases = (values.replace(listed[0], each) if listed else values for each in items)
         return [cell for each in phrases for cell in self._with(self.scope, each)]
 
-    def _broke(self, count: str, values: str, names: str, bound: str) -> None:
+    def _broke(self, bound: str, count: str, values: str, names: str) -> None:
         self.scope, breakers = list(self.cells), self.breakers.get(bound, set())
         self.broken.add(bound)
         if count:
@@ -777,7 +777,7 @@ class Headline:
         "(?:no|hardly any) receiver)|too few runs have a result|(no host had wrong data) yet, but "
         "runs ended with deliveries missing)": _left_out,
         r"(.+): (\d+ of \d+ runs broke it)(?:, with .+|, by not finishing)?": _breach,
-        r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke the bound (.+)": _broke,
+        r"the limit (.+) is refuted for (?:(\d+) of \d+ configurations|runs (.+)|(.+))": _broke,
         "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
         "the bound on reach also counts the hosts that a fault removed": _counts_all,

@@ -180,5 +180,5 @@ def describe_broken_bounds(table: Table, bounds: Sequence[Verdict]) -> Iterator[
             if each["verdict"] == REFUTED and (each["bound"] in refuted or not bounds):
                 cells_by_bound.setdefault(each["bound"], []).append(cell)
     for bound, cells in cells_by_bound.items():
-        subject = name_cells(table, cells, f"{len(cells)} of {len(tested)} cells")
-        yield f"{subject} broke the bound {bound}"
+        subject = name_cells(table, cells, f"{len(cells)} of {len(tested)} configurations")
+        yield f"the limit {bound} is refuted for {subject}"

@@ -366,16 +366,16 @@ def select_emulated(rows: Sequence[Verdict]) -> list[Verdict]:
 
 
 def count_bound_verdicts(bounds: Sequence[Verdict]) -> str:
-    """Says how many of the user's thresholds hold: `2 of 3 bounds are kept, 1 is broken`."""
-    words = {REFUTED: "broken", INCONCLUSIVE: "still open"}
+    """Says how many of the user's thresholds hold: `2 of 3 limits hold, 1 is refuted`."""
+    words = {REFUTED: "refuted", INCONCLUSIVE: "open"}
     counts = {word: sum(row.verdict == each for row in bounds) for each, word in words.items()}
     kept = len(bounds) - sum(counts.values())
-    if counts["still open"] == len(bounds):
-        return f"The {f'{len(bounds)} bounds are' if len(bounds) > 1 else 'bound is'} still open"
+    if counts["open"] == len(bounds):
+        return f"The {f'{len(bounds)} limits are' if len(bounds) > 1 else 'limit is'} open"
     if len(bounds) == 1:
-        clauses = [f"The bound is {'kept' if kept else 'broken'}"]
+        clauses = [f"The limit {'holds' if kept else 'is refuted'}"]
     else:
-        clauses = [f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept"]
+        clauses = [f"{kept} of {len(bounds)} limits {'holds' if kept == 1 else 'hold'}"]
         clauses += [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
     # If a cost was not counted until the protocol stopped, `cost_until` says when the count ended.
     if count_ends := {row.cost_until for row in bounds} - {""}:

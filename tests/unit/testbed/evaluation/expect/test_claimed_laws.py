@@ -75,7 +75,7 @@ def test_a_law_in_a_file_is_judged_beside_a_number(loads):
     assert (gateway, leaky[0]) == (("holds",), "refuted")
     assert loads.headline.startswith(
         "Core packets per round = O(1), measured while all hosts gossip, over 4 to 64 hosts, "
-        "holds for gateway, and is refuted for leaky. 10 of 10 bounds are kept."
+        "holds for gateway, and is refuted for leaky. 10 of 10 limits hold."
     )
     assert "holds</span> 2.0 to 2.0" in loads.report().read_text()
 

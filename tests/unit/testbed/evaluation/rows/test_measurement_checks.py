@@ -89,7 +89,7 @@ def compared(tables: RunTables, *metrics: str) -> Any:
 
 def test_push_costs_its_fan_out_times_its_rounds(tmp_path: Path) -> None:
     result = simulate(tmp_path, BOUND, fan_out=[2, 8])
-    assert result.headline.startswith("1 of 2 bounds is kept, 1 is broken. ")
+    assert result.headline.startswith("1 of 2 limits holds, 1 is refuted. ")
     assert result.headline.endswith("the cost rose from 12 to 48 messages per host (4 times).")
     assert [*result.cells["traffic_mean"]] == [12, 48]
     older = replace(
@@ -180,7 +180,7 @@ def test_bytes_that_still_wait_for_a_link_forbid_a_ranking(linger: int, tmp_path
 
 def test_a_cost_that_the_horizon_cut_short_is_a_lower_bound(tmp_path: Path) -> None:
     result = simulate(tmp_path, BOUND, fan_out=4, horizon_rounds=3)
-    assert result.headline.startswith("The bound is still open.")
+    assert result.headline.startswith("The limit is open.")
     assert table(result.summary)["traffic*"][0].startswith(">")
 
 

@@ -112,7 +112,7 @@ def test_bounds_do_not_judge_the_protocol_beside_a_program(tmp_path):
     assert exits.present(simulation.run(both, **asked), True) == 3
     outcome = simulation.run(replace(both, baseline="push"), **asked)  # pull stands for a program
     assert (exits.present(outcome, True, path), problems(path)) == (0, [])
-    assert outcome.headline.startswith("The bound is kept.")
+    assert outcome.headline.startswith("The limit holds.")
 
     for void, status, elements in (("push", 0, []), ("pull", 1, ["error"])):
         rows = [{**row, "voided": 6 * (row["protocol"] == void)} for row in outcome.summary]

@@ -399,7 +399,7 @@ def test_one_bound_in_several_cells_is_counted_by_cell() -> None:
     assert [line.split()[0] for line in lines] == ["holds", "refuted", "holds", "open"]
     assert title == "B" and answer.title == "B: refuted in 1 of 4 configurations."
     assert effects_table.list_opening_lines(answer) == []
-    assert answer.headline.startswith("2 of 4 bounds are kept")
+    assert answer.headline.startswith("2 of 4 limits hold")
 
 
 def test_a_single_cell_explains_the_star_of_its_mean() -> None:

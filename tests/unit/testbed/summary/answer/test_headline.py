@@ -489,7 +489,9 @@ def test_the_cell_that_missed_hosts_is_not_taken_for_the_one_that_broke_a_bound(
         return {"bounds": [{"bound": "b", "metric": "traffic", "hosts": 1, "verdict": verdict}]}
 
     rows = [row("pull", residue=0.5) | bounds("inconclusive"), row("push") | bounds("refuted")]
-    assert headline.make_headline(rows).startswith("Push broke the bound b. Pull reached 4 of 8")
+    assert headline.make_headline(rows).startswith(
+        "The limit b is refuted for push. Pull reached 4 of 8"
+    )
 
 
 def test_dead_hosts_do_not_seem_to_be_of_the_largest_size_alone() -> None:
@@ -542,7 +544,7 @@ def test_each_broken_bound_is_named_with_its_cells_although_no_host_was_missed()
         row("push") | bounds(b="supported", c="refuted"),
     ]
     assert headline.make_headline(rows).startswith(
-        "Pull broke the bound b. Pull and push broke the bound c. "
+        "The limit b is refuted for pull. The limit c is refuted for pull and push. "
     )
 
 

@@ -118,7 +118,7 @@ def test_runs_needed_gives_the_total_that_would_decide_a_bound(
 
 def test_the_last_line_counts_the_bounds() -> None:
     rows = [*verdicts(60, residue={"most": 0}, rounds_to_all={"most": 1}).values()]
-    assert wording.summarize_claims(rows) == "1 of 2 bounds is kept, 1 is broken."
+    assert wording.summarize_claims(rows) == "1 of 2 limits holds, 1 is refuted."
 
 
 @pytest.mark.long
