@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from testbed import spelling
+from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries.cell_conditions import read_conditions
 from testbed.errors import UsageError
 from testbed.evaluation.effects.axes import Grid, TableCell, group_by
@@ -27,15 +28,38 @@ from testbed.reports.terminal.text_tables import Column
 from testbed.summary.answer import metric_lines, remark_lines, sample_line
 from testbed.summary.notes import make_sentences
 
-_METRICS = {
-    "packets per round": (PACKETS, "core_packets_per_round"),
-    "bytes per round": (BYTES, "core_bytes_per_round"),
-    "packets per multicast": (PER_MULTICAST, "core_packets_per_multicast", "added_core_packets"),
-    "bytes per second": (BYTES, "core_bytes_per_second"),
-}
-"""For each unit, the routers' metric from which it is computed, and the core's metrics."""
 _MOST_ROUTERS, _BUSIEST = 40, 5
 """More routers do not fit a screen, which then shows only the busiest ones of each level."""
+
+
+@dataclass(frozen=True)
+class LoadUnit:
+    """A unit in which a table can give the load."""
+
+    words: str
+    column: str
+    """The name of its column in CSV and JSON."""
+    metric: str
+    """The routers' metric from which it is computed."""
+    core_metrics: tuple[str, ...]
+    is_per_second: bool = False
+    """If so, `metric` is per round, and must be divided by the length of a round."""
+
+
+_PACKETS_PER_ROUND = LoadUnit(
+    "packets per round", "packets_per_round", PACKETS, ("core_packets_per_round",)
+)
+_BYTES_PER_ROUND = LoadUnit("bytes per round", "bytes_per_round", BYTES, ("core_bytes_per_round",))
+_PACKETS_PER_MULTICAST = LoadUnit(
+    "packets per multicast",
+    "packets_per_multicast",
+    PER_MULTICAST,
+    ("core_packets_per_multicast", "added_core_packets"),
+)
+_BYTES_PER_SECOND = LoadUnit(
+    "bytes per second", "bytes_per_second", BYTES, ("core_bytes_per_second",), is_per_second=True
+)
+_UNITS = _PACKETS_PER_ROUND, _BYTES_PER_ROUND, _PACKETS_PER_MULTICAST, _BYTES_PER_SECOND
 
 
 @dataclass(frozen=True)
@@ -43,7 +67,7 @@ class LoadTable:
     """The load of some cells that have the same routers."""
 
     by: str
-    unit: str
+    unit: LoadUnit
     stored: StoredRows
     kind: str
     """The kind of run, if live gossip has saved several."""
@@ -57,14 +81,14 @@ class LoadTable:
     def title(self) -> str:
         place = "at each router" if self.by == "router" else "summed over each level's routers"
         origin = ", ".join(self.stored.origin.values())
-        return f"{self.unit.capitalize()} {place}" + (f" ({origin})" if origin else "")
+        return f"{self.unit.words.capitalize()} {place}" + (f" ({origin})" if origin else "")
 
     @property
     def metric(self) -> str:
-        return _METRICS[self.unit][0]
+        return self.unit.metric
 
     def make_figure(self, cell: TableCell) -> Figure:
-        factor = 1 / cell.row["round_s"] if self.unit.endswith("per second") else 1
+        factor = 1 / cell.row["round_s"] if self.unit.is_per_second else 1
         head = "mean" if self.by == "router" else "sum"
         return Figure(self.metric, head, factor=factor)
 
@@ -80,7 +104,7 @@ def load(
     units = []
     for name in chosen:
         metric = router_rows.find_router_metric(name, f"metric {name}", option)
-        units.append(next(unit for unit in _METRICS if metric in _METRICS[unit]))
+        units.append(next(unit for unit in _UNITS if metric in (unit.metric, *unit.core_metrics)))
     results = stored_rows.load(folder, (), loaded)
     router_rows.check_router_counts([row for each in results for row in each.rows], option)
     found = [table for each in results for table in _make_tables(each, by, [*dict.fromkeys(units)])]
@@ -92,7 +116,15 @@ def load(
     return found
 
 
-def _make_tables(stored: StoredRows, by: str, units: Sequence[str]) -> Iterator[LoadTable]:
+def _choose_main_unit(rows: Sequence[Row]) -> LoadUnit:
+    """Returns the unit of the first load in the results table."""
+    loads = choose_loads(rows)
+    if not loads or traits(loads[0].metric).is_per_round:
+        return _PACKETS_PER_ROUND
+    return _PACKETS_PER_MULTICAST if traits(loads[0].metric).is_per_multicast else _BYTES_PER_SECOND
+
+
+def _make_tables(stored: StoredRows, by: str, units: Sequence[LoadUnit]) -> Iterator[LoadTable]:
     sources = [tables for tables in stored.tables for _ in tables.runs["cell"].unique()]
     source_of = dict(zip(map(id, stored.rows), sources, strict=True))
     counts = {tables: router_rows.RouterLoads(tables) for tables in stored.tables}
@@ -106,7 +138,7 @@ def _make_tables(stored: StoredRows, by: str, units: Sequence[str]) -> Iterator[
                 omissions.append(f"not shown: {name}, whose network has no core")
             else:
                 groups_of[cell] = tuple(router_rows.list_groups(conditions.graph, by == "router"))
-        main_unit = next((each.plural for each in choose_loads(rows)), "packets per round")
+        main_unit = _choose_main_unit(rows)
         for cells, unit in product(group_by(groups_of, groups_of.get), units or [main_unit]):
             groups, split = groups_of[cells[0]], {}
             for cell in cells:
@@ -115,19 +147,18 @@ def _make_tables(stored: StoredRows, by: str, units: Sequence[str]) -> Iterator[
 
 
 def _split_row(
-    counts: router_rows.RouterLoads, row: Row, groups: Sequence[RouterGroup], unit: str
+    counts: router_rows.RouterLoads, row: Row, groups: Sequence[RouterGroup], unit: LoadUnit
 ) -> list[Row]:
     """Returns a row for each group. A core without hosts gets the figure of the main table,
     which has its own counter, and for a program also includes the error of the idle rate."""
-    metric, *core_metrics = _METRICS[unit]
-    rows = counts.summarize(row, groups, [metric])
-    core_metric = next((name for name in core_metrics if name in row), None)
+    rows = counts.summarize(row, groups, [unit.metric])
+    core_metric = next((name for name in unit.core_metrics if name in row), None)
     if core_metric and groups[0].is_whole_core and not groups[0].has_hosts:
         entry: dict[str, Any] = dict(cell_row.get_entry(row, core_metric))
-        if unit.endswith("per second"):
+        if unit.is_per_second:
             for key in filter(entry.get, ("mean", "low", "high", "student_half_width")):
                 entry[key] *= row["round_s"]
-        rows[0] = cell_row.merge(row, {metric: entry})
+        rows[0] = cell_row.merge(row, {unit.metric: entry})
     return rows
 
 
@@ -191,7 +222,7 @@ def _list_notes(table: LoadTable, columns: Sequence[Column]) -> Iterator[str]:
     if legend := _explain_load(table, cells):
         yield legend
     if not all(all(column.cells) for column in columns):
-        yield f"an empty entry means that the {table.unit} were not counted"
+        yield f"an empty entry means that the {table.unit.words} were not counted"
     if table.by == "level":
         yield "a packet counts each time it leaves a level"
     if any(group.has_hosts for group in table.groups if group.level == 0):
@@ -217,7 +248,7 @@ def _explain_load(table: LoadTable, cells: Sequence[TableCell]) -> str:
 def list_records(tables: Sequence[LoadTable]) -> Iterator[table_csv.Record]:
     """Yields a record for each cell and each router or level, for CSV and JSON."""
     for table in tables:
-        name, stored = table.unit.replace(" ", "_"), table.stored
+        name, stored = table.unit.column, table.stored
         taken = {"router", "level", "routers", "runs", "void_runs"}
         all_rows = [cell.row for cell in table.grid.cells]
         settings = table_csv.list_settings(all_rows, table.kind, stored.swept, taken)

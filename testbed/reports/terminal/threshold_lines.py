@@ -179,7 +179,8 @@ def _describe_mean(cell: CellVerdict, row: Row) -> str:
     scaled: dict[str, float | None] = {name: factor * end for name, end in ends.items()}
     scaled["is_asymmetric"] = mean.is_asymmetric
     number, space, interval = text_tables.format_mean(scaled, decimals=1).partition(" ")
-    if unit == "%" and value < 1 and number in ("100", "100.0"):  # some deliveries are missing
+    looks_complete = traits(metric).is_share and number in ("100", "100.0")
+    if looks_complete and value < 1:  # some deliveries are missing
         number = figures.format_part_of_whole(factor * value, 100)
     text = f"{number}{unit}{space}{interval}"
     if "claim" not in cell.entry:

@@ -110,7 +110,8 @@ def _choose_metrics(cells: Sequence[PlotCell]) -> tuple[tuple[str, ...], str]:
     """Returns the default metrics, and a sentence if the coverage needs no panel."""
     rows = [cell.row for cell in cells]
     time = figures.choose_summary_figures(rows).time
-    is_in_rounds = all("t_ave" in row for row in rows) and not (time and time.unit == "ms")
+    is_scaled_to_ms = time is not None and time.factor == 1000
+    is_in_rounds = all("t_ave" in row for row in rows) and not is_scaled_to_ms
     names = ["t_ave" if is_in_rounds else "seconds_to_arrival"]
     # Hosts that are down or cut off do not count as missed, so `reach` shows them.
     for name, best in (("residue", 0), ("delivery_ratio", 1), ("reach", 1)):

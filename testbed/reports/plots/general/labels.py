@@ -79,6 +79,13 @@ _SELF_EXPLAINING = ("protocol", "evidence", "router", RESULT, SOURCE_SUBNET)
 """The settings whose values are shown without the setting's name."""
 
 
+def is_ratio_setting(name: str) -> bool:
+    """Returns whether a setting is a fraction, which plots show as a percentage."""
+    stem, _, suffix = name.rpartition("_")
+    is_ratio = suffix == "ratio" and bool(stem) and not stem.endswith("_per")
+    return is_ratio or bool(re.fullmatch(r"\w+(\.\d+)?\.nodes\.ratio", name))
+
+
 def describe_setting(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str]:
     """Returns the label and the unit of a setting."""
     if name == "loss_ratio" and list_distinct_values(cells, "loss") == ["per_link"]:
@@ -206,7 +213,7 @@ def format_value(name: str, value: Any) -> str:
     if name == "replacement" and isinstance(value, bool):
         return "with" if value else "without"
     if is_number(value):
-        if unit_text == "%":
+        if is_ratio_setting(name):
             return f"{format_number(100 * value)}%"
         return f"{format_number(value)} {unit_text}".strip()
     text = ("yes" if value else "no") if isinstance(value, bool) else str(value)

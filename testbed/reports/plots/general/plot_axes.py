@@ -52,8 +52,9 @@ class PlotWithAxes(PlotData):
             if not is_numeric(self.cells, name):
                 continue
             numbers = list_distinct_values(self.cells, name)
-            label, unit = labels.describe_setting(name, self.cells)
-            scale = scales.choose_setting_scale(numbers, unit == "%", self.layout.kind == "scatter")
+            label, _ = labels.describe_setting(name, self.cells)
+            is_ratio = labels.is_ratio_setting(name)
+            scale = scales.choose_setting_scale(numbers, is_ratio, self.layout.kind == "scatter")
             is_size = layout.is_size_axis(self.cells, self.layout, name)
             if view.xscale == "linear":
                 scale = replace(scale, log=False, linear_below=0)
@@ -61,7 +62,7 @@ class PlotWithAxes(PlotData):
                 scale = self._make_log_scale("x", label, scale, numbers)
             elif is_size and view.yscale == "log" and numbers[0] > 0:
                 scale = scale.as_log(numbers)
-            by_setting[name] = replace(scale, has_sizes=is_size and unit != "%")
+            by_setting[name] = replace(scale, has_sizes=is_size and not is_ratio)
         return by_setting
 
     def _check_user_axes(self) -> None:
