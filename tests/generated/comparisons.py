@@ -165,7 +165,7 @@ def check_printed(sentences: Sequence[str], effects: Sequence[Effect], screen: S
             due = choice[1]
         elif screen.table and sentence.startswith("The comparison excludes"):
             due = sentence.replace("The comparison excludes", "No ratio for")
-        elif re.match(r"((\d+ of|The) \d+ bounds|The bound is) ", sentence):
+        elif re.match(r"(\d+ of|The) \d+ limits |The limit (holds|is )", sentence):
             due = "% of the runs"
             require("counted" not in sentence or "counted" in screen.text, "a cost seems a total")
         elif screen.table and (hosts := re.fullmatch(WITH_MISSED, sentence)):
