@@ -363,18 +363,19 @@ class Result(_ResultWithVerdicts):
 
     @property
     def routers(self) -> pd.DataFrame:
-        """A row for each cell and router: its packets and bytes, per round and in total."""
+        """A row for each cell and router: its packets and bytes, per round and in total. The other
+        columns are the router's `level`, the `kind` of the runs, and the varied settings."""
         from testbed.analysis.queries.load import loads
 
-        return loads.tabulate_routers(self.tables)
+        return self._describe_loads(loads.tabulate_routers(self.tables))
 
     @property
     def links(self) -> pd.DataFrame:
         """Packet and byte counts for the links between routers. There is one row per cell, link and
-        direction (from `source` to `target`)."""
+        direction (from `source` to `target`), with `level`, `kind` and settings as in `routers`."""
         from testbed.analysis.queries.load import loads
 
-        return loads.tabulate_links(self.tables)
+        return self._describe_loads(loads.tabulate_links(self.tables))
 
     @property
     def access_links(self) -> pd.DataFrame:
@@ -382,7 +383,22 @@ class Result(_ResultWithVerdicts):
         direction."""
         from testbed.analysis.queries.load import loads
 
-        return loads.tabulate_access_links(self.tables)
+        return self._describe_loads(loads.tabulate_access_links(self.tables))
+
+    def _describe_loads(self, loads: pd.DataFrame) -> pd.DataFrame:
+        """Returns the loads of routers or links with columns that tell their cells apart."""
+        from testbed.analysis.queries import cell_conditions
+        from testbed.analysis.queries.load import router_groups
+
+        cells = cell_conditions.read_conditions(self.tables)
+        loads = loads.assign(
+            level=router_groups.find_levels(self.tables, loads),
+            kind=loads["cell"].map({index: cell.run.kind for index, cell in cells.items()}),
+        )
+        labels = {index: cell.label for index, cell in cells.items() if cell.label is not None}
+        if labels:  # the column `label` names the router or link
+            loads["save_label"] = loads["cell"].map(labels)
+        return _add_varied_settings(loads, self._rows)
 
     def expect(self, claims: str | Iterable[str], *more: str) -> Result:
         """Tests new claims, such as `"rounds_to_all <= 1.2 * push"`, on these runs. Returns a
