@@ -11,18 +11,16 @@ drawn: a network is built once for all runs, and each run draws its own sources 
 from __future__ import annotations
 
 import re
-from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from fractions import Fraction
 from typing import Any, NamedTuple, TypeVar
 
-from agents.options import suggest_names
+from topologies.links.directions import Direction, LinkNames
 from topologies.links.impairments import PERFECT, Impairment, parse
 from topologies.links.precedence import Combined, General, Layer, combine, make_topology_layer
 from topologies.model.elements import Host, Link
 from topologies.model.errors import GraphError
-from topologies.model.labels import check_unambiguous, resolve_router
 from topologies.model.tree import Tree
 
 _Network = TypeVar("_Network", bound=Tree)
@@ -101,13 +99,7 @@ def apply_settings(
     settings `host_classes` and `links`, and `levels` has a layer by link name. If the network was
     `built` before, no link is exempt from the added loss, not even a `PERFECT` one.
     """
-    single: defaultdict[str | Link, list[Layer]] = defaultdict(list)
-    hosts = {host.name for host in network.hosts} if links else set()
-    for name, text in split_entries(links):
-        part = f"{name} {text}".strip()
-        layers = single[name if name in hosts else _find_link(network, name)]
-        place = f"the later entry {part!r}" if layers else "`links`"
-        layers.append(Layer(place, parse(text), spares=not built))
+    single = _make_link_layers(network, links, spares=not built)
     combined: dict[tuple[object, ...], Combined] = {}
 
     def combine_layers(direction: str, own: Impairment, *later: Layer) -> Impairment:
@@ -119,30 +111,46 @@ def apply_settings(
         return combined[key].impairment
 
     def impair_host(host: Host, its_class: tuple[Layer, Layer]) -> Host:
-        named = single.get(host.name, ())
-        receive = combine_layers("receive", host.receive, its_class[0], *named)
-        send = combine_layers("send", host.send, its_class[1], *named)
+        router = network.router_of(host).name if single else ""
+        incoming, outgoing = (
+            single.get((router, host.name), ()),
+            single.get((host.name, router), ()),
+        )
+        receive = combine_layers("receive", host.receive, its_class[0], *incoming)
+        send = combine_layers("send", host.send, its_class[1], *outgoing)
         return Host(host.name, host.node, host.subnet, host.address, host.mac, receive, send)
 
     def impair_link(link: Link) -> Link:
-        later = single.get(link, []) if single else []
-        if levels and link.name in levels:
-            later = [levels[link.name], *later]
-        down, up = (
-            combine_layers("across", link.down, *later),
-            combine_layers("across_up", link.up, *later),
+        level = [levels[link.name]] if levels and link.name in levels else []
+        down = combine_layers(
+            "across", link.down, *level, *single.get((link.upper, link.lower), ())
         )
+        up = combine_layers("across_up", link.up, *level, *single.get((link.lower, link.upper), ()))
         return replace(link, down=down, up=up)
 
     of_classes = make_class_layers(classes, network.nodes)
     new_hosts = tuple(map(impair_host, network.hosts, of_classes))
     new_links = tuple(map(impair_link, network.links))
     overrides = [override for each in combined.values() for override in each.overrides]
-    for name in (name for name, _ in split_entries(links) if name in hosts):
-        check_unambiguous(network, "links", name)
     return replace(
         network, hosts=new_hosts, links=new_links, overrides=(*dict.fromkeys(overrides),)
     )
+
+
+def _make_link_layers(network: Tree, links: str, *, spares: bool) -> dict[Direction, list[Layer]]:
+    """Returns the layers that the setting `links` gives each direction. Raises GraphError."""
+    layers: dict[Direction, list[Layer]] = {}
+    if not links:
+        return layers
+    names = LinkNames(network)
+    for name, text in split_entries(links):
+        directions, part = names.find_directions(name), f"{name} {text}".strip()
+        is_later = not layers.keys().isdisjoint(directions)
+        place = f"the later entry {part!r}" if is_later else "`links`"
+        layer = Layer(place, parse(text), spares=spares)
+        for direction in directions:
+            layers.setdefault(direction, []).append(layer)
+    return layers
 
 
 def split_entries(links: str) -> list[tuple[str, str]]:
@@ -159,14 +167,3 @@ def copy_link_impairments(same: Tree, network: _Network) -> _Network:
         for other in [same.link(link.upper, link.lower)]
     )
     return replace(network, links=tuple(links), overrides=same.overrides)
-
-
-def _find_link(graph: Tree, name: str) -> Link:
-    """Returns the link that is named by its two routers or, in a tree, by the lower one."""
-    uplinks = {} if graph.has_cycles else {link.lower: link for link in graph.links}
-    try:
-        return uplinks.get(resolve_router(graph, name)) or graph.link_named(name)
-    except GraphError:
-        known = [*(uplinks or (link.name for link in graph.links)), *(h.name for h in graph.hosts)]
-        where = "above " if uplinks else ""
-        raise GraphError(f"links: no link {where}{name!r}; {suggest_names(name, known)}") from None

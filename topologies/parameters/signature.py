@@ -126,9 +126,9 @@ OfCoreUp = Annotated[
 OfSingleLinks = Annotated[
     str,
     Domain(
-        help="additional impairments of individual links in both directions. Identify a link by "
-        "its host, its two routers or its lower router: h3 delay_ms=20; r1-r2 loss_ratio=0.2; r3 "
-        "jitter_ms=5"
+        help="additional impairments of individual links. Name a host, a subnet, two routers or "
+        "the lower router for both directions, or one direction: h3 delay_ms=20; s2 rate_mbit=5; "
+        "r1-r2 loss_ratio=0.2; r3 jitter_ms=5; r3>r1 loss_ratio=0.5"
     ),
 ]
 HostClasses = Annotated[
