@@ -1,8 +1,25 @@
 """Describes in words how the network of some cells loses packets."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
+from typing import Any
 
 from testbed.analysis.queries.conditions import Conditions
+from testbed.analysis.queries.networks import has_plain_links
+from topologies.graph import Graph
+from topologies.links.derived_settings import derive_fields, find_added_loss
+from topologies.parameters.setting_names import parse_level_number
+
+_GROUPS = {
+    "core": "between routers",
+    "access": "at the hosts' links",
+    "access_up": "from the hosts",
+}
+"""The places of the settings for groups of links, apart from the levels."""
+_ON_LINK = "on "
+_ADDED = "added at every receiver"
+_MAX_LINKS = 3
+"""More single links would not fit into a line, so they are counted."""
 
 
 def describe_loss(cells: Sequence[Conditions], *, name_faults: bool = True) -> str:
@@ -37,3 +54,48 @@ def list_other_losses(cells: Sequence[Conditions], *, name_faults: bool = True) 
     elif kinds:
         causes.append("faults")
     return causes
+
+
+def describe_lossy_links(networks: Iterable[tuple[Graph, float, Mapping[str, Any]]]) -> str:
+    """Returns the loss of the links, as in "20% at level 1, and 70% on r2-r6". Each network comes
+    with its `loss_ratio` and its parameters. A loss in which they differ reads "up to 70%". Returns
+    "" if `loss_ratio` is the only loss."""
+    losses = [_map_losses(graph, find_added_loss(graph, *others)) for graph, *others in networks]
+    places = dict.fromkeys(place for each in losses for place in each)
+    if places.keys() <= {_ADDED}:
+        return ""
+    phrases = {}
+    for place in places:
+        ratios = {each.get(place) for each in losses}
+        highest = max(ratio or 0.0 for ratio in ratios)
+        phrases[place] = f"{'up to ' if len(ratios) > 1 else ''}{100 * highest:.4g}% {place}"
+    links = [place for place in places if place.startswith(_ON_LINK)]
+    ordered = [phrases[place] for place in sorted(places) if place not in (*links, _ADDED)]
+    if len(links) > _MAX_LINKS:
+        highest = max(each.get(place, 0.0) for each in losses for place in links)
+        noun = "other places" if ordered else "places"
+        ordered.append(f"up to {100 * highest:.4g}% in {len(links):,} {noun}")
+    else:
+        ordered += [phrases[place] for place in links]
+    *others, last = [*ordered, *filter(None, [phrases.get(_ADDED)])]
+    return f"{', '.join(others)}, and {last}" if others else last
+
+
+@lru_cache(maxsize=64)
+def _map_losses(graph: Graph, added_loss: float) -> dict[str, float]:
+    """Returns the loss ratios of a network, by the words for their place."""
+    groups, links = derive_fields(graph, added_loss, ["loss_ratio"])
+    losses = {}
+    for group, fields in groups.items():
+        losses[_GROUPS.get(group) or f"at level {parse_level_number(group)}"] = fields["loss_ratio"]
+    for name, fields in links.items():
+        losses[f"{_ON_LINK}{name}"] = fields["loss_ratio"]
+    return losses | ({_ADDED: added_loss} if added_loss else {})
+
+
+def describe_cell_links(cells: Sequence[Conditions]) -> str:
+    """Returns the result of `describe_lossy_links` for some cells. It builds no network if
+    `loss_ratio` is their only impairment."""
+    if all(has_plain_links(cell.parameters, cell.network) for cell in cells):
+        return ""
+    return describe_lossy_links((cell.graph, cell.loss_ratio, cell.parameters) for cell in cells)

@@ -70,7 +70,7 @@ def _describe_links(
     configured = (
         f"{100 * most:.4g}%" if least == most else f"{100 * least:.4g} to {100 * most:.4g}%"
     )
-    start = f"loss on the {first['links']}: configured {configured}"
+    start = f"loss on the lossy {first['links']}: configured {configured}"
     if has_copies:
         return f"{start}; not measured, because the loss of a duplicated packet is not counted"
     if first["offered"] is None:

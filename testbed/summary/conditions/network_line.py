@@ -20,6 +20,7 @@ from numpy import format_float_positional
 from testbed.analysis.queries import cell_conditions, networks
 from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.analysis.queries.conditions import ENGINES_WITHOUT_NETWORK
+from testbed.analysis.queries.loss_text import describe_lossy_links
 from testbed.experiment.cells import build_graph
 from testbed.experiment.probes.path_ranges import (
     DELAY_MS,
@@ -29,30 +30,32 @@ from testbed.experiment.probes.path_ranges import (
     compute_path_range,
 )
 from testbed.records.tables import RunTables
-from testbed.spelling import join_words
 from testbed.summary.conditions import congestion, fault_line, save_lines
 from testbed.summary.conditions.hierarchy_line import describe_hierarchies, name_cores
 from testbed.summary.conditions.measured_loss import describe_measured_loss
 from testbed.summary.notes import Note, Place, make_detail
 from topologies.graph import Graph, GraphError
 from topologies.links import link_kinds, rule_version
+from topologies.links.directions import map_impairments
 from topologies.model import link_levels
 
 _BEFORE, _AFTER, _NEITHER = "before", "after", ""
 
 
-def describe_loss_places(graphs: Sequence[Graph]) -> str:
-    """Returns a clause such as "loss applies on the receivers' links, after the core"; "" if no
-    graph has loss."""
-    kinds: dict[str, None] = {}
+def _describe_loss_places(graphs: Sequence[Graph], cells: Iterable[Mapping[str, Any]]) -> str:
+    """Returns a clause such as "loss 20% at level 1, before and after the core"; "" if no graph has
+    loss. Each graph belongs to one of the manifest's cells."""
     sides = set()
     for graph in graphs:
-        for kind, side in _find_lossy_links(graph):
-            kinds[kind] = None
+        for side in _find_lossy_sides(graph):
             sides.add(side if graph.cores and not graph.near else _NEITHER)
-    if not kinds:
+    if not sides:
         return ""
-    clause = f"loss applies on the {join_words(kinds)}"
+    links = describe_lossy_links(
+        (graph, cell["loss_ratio"], cell["parameters"])
+        for graph, cell in zip(graphs, cells, strict=True)
+    )
+    clause = f"loss {links}" if links else f"loss applies on the {link_kinds.RECEIVERS}"
     if _NEITHER not in sides:
         clause += f", {' and '.join(sorted(sides, reverse=True))} the core"
     return clause + _describe_bursts(graphs)
@@ -73,26 +76,15 @@ def _describe_bursts(graphs: Sequence[Graph]) -> str:
     return ", partly in bursts" if False in in_bursts else ", in bursts"
 
 
-def _find_lossy_links(graph: Graph) -> Iterator[tuple[str, str]]:
-    """Yields the kind, and the side of the core, of the lossy directions of links."""
-    if any(host.send.loss_ratio for host in graph.hosts):
-        yield link_kinds.SENDERS, _BEFORE
-    if any(link.up.loss_ratio or link.down.loss_ratio for link in graph.links):
-        hops: dict[str, int] = {}
-        for level, routers in enumerate(link_levels.group_routers_by_level(graph)):
-            hops |= dict.fromkeys(routers, level)
-        links = {link.name: link for link in graph.links}
-        for name, kind in link_kinds.classify_router_links(graph).items():
-            link = links[name]
-            for sender, receiver in (link.upper, link.lower), (link.lower, link.upper):
-                if not link.leaving(sender).loss_ratio:
-                    continue
-                if hops.get(sender) == hops.get(receiver):
-                    yield kind, _NEITHER
-                else:
-                    yield kind, _BEFORE if hops[sender] > hops[receiver] else _AFTER
-    if any(host.receive.loss_ratio for host in graph.hosts):
-        yield link_kinds.RECEIVERS, _AFTER
+def _find_lossy_sides(graph: Graph) -> Iterator[str]:
+    """Yields the side of the core on which each lossy direction of a link lies."""
+    hops: dict[str, float] = dict.fromkeys((host.name for host in graph.hosts), math.inf)
+    for level, routers in enumerate(link_levels.group_routers_by_level(graph)):
+        hops |= dict.fromkeys(routers, level)
+    for (sender, receiver), impairment in map_impairments(graph).items():
+        if impairment.loss_ratio:
+            before, after = hops.get(sender, 0), hops.get(receiver, 0)
+            yield _NEITHER if before == after else _BEFORE if before > after else _AFTER
 
 
 def describe_run_networks(tables: Sequence[RunTables]) -> list[Note]:
@@ -140,7 +132,7 @@ def describe_cell_networks(cells: Iterable[Mapping[str, Any]], engine: str = "")
             for cell in topology_cells
         }
         graphs = [*map(_load_graph, distinct.values())]
-        lines.append(_describe_network(name, graphs))
+        lines.append(_describe_network(name, graphs, distinct.values()))
         # The built-in two_subnets needs no line on its core and groups.
         if name != "two_subnets" or topology_cells[0].get("network"):
             lines += describe_hierarchies(
@@ -211,7 +203,9 @@ def _load_graph(cell: Mapping[str, Any]) -> Graph:
     return build_graph(cell["topology"], cell["nodes"], cell["loss_ratio"], parameters)
 
 
-def _describe_network(name: str, graphs: Sequence[Graph]) -> Note:
+def _describe_network(
+    name: str, graphs: Sequence[Graph], cells: Iterable[Mapping[str, Any]]
+) -> Note:
     """Returns the line on a topology's sizes and impairments. The note's `short` text names the
     core instead of counting routers and links, and omits the values of absent impairments."""
     counts, path_ranges = defaultdict(list), defaultdict[Quantity, list[float]](list)
@@ -243,20 +237,16 @@ def _describe_network(name: str, graphs: Sequence[Graph]) -> Note:
     loss = _format_range([100 * each for each in losses])
     corruption = " and corruption" if corrupts else ""
     paths = f"delay {_format_range(delays)} ms, loss {loss}%{corruption}, rate {rate}"
-    # Loss accumulates along a path. The loss per link is then added, since that is what users set.
-    loss_accumulates = max(losses) > link_loss + 1e-9
-    per_link = (
-        f" per path (up to {_format_number(100 * link_loss)}% per link)" if loss_accumulates else ""
-    )
+    per_path = " per path" if max(losses) > link_loss + 1e-9 else ""  # losses in series add up
     impairments = {
         f"one-way delay {_format_range(delays)} ms": any(delays),
-        f"loss {loss}%{per_link}": any(losses),
+        f"loss {loss}%{per_path}": any(losses),
         "corruption": corrupts,
         f"rate {rate}": min(rates) < math.inf,
     }
     absent = [word for word, values in (("loss", losses), ("delay", delays)) if not any(values)]
     present = [text for text, is_present in impairments.items() if is_present]
-    if places := describe_loss_places(graphs):
+    if places := _describe_loss_places(graphs, cells):
         paths += f"; {places}"
     # The queue of a rate limit adds delay and may drop packets, even if neither is configured.
     negation = "no configured" if min(rates) < math.inf else "no"

@@ -179,7 +179,7 @@ def test_each_level_of_a_result_has_its_own_loss(tmp_path: Path) -> None:
     lines = [note for note in result.notes if note.startswith("loss on the ")]
     page = html.unescape(result.report().read_text())
     for line, (kind, ratio) in zip(lines, ratios.items(), strict=True):
-        assert line.startswith(f"loss on the {kind} links: configured {ratio:.0%}, measured ")
+        assert line.startswith(f"loss on the lossy {kind} links: configured {ratio:.0%}, measured ")
         dropped, offered = map(int, re.findall(r"(\d+) of (\d+)", line.replace(",", ""))[0])
         assert offered > 500 and plausible(dropped, offered, ratio)
         assert line in page
@@ -235,7 +235,9 @@ def test_saved_runs_count_each_drop_once_at_its_own_loss(
     events = result.tables.events.merge(result.tables.runs[["run", "loss_ratio"]])
     sends = events[events["event"] == "send"].groupby("loss_ratio").size()
     for line, (ratio, total) in zip(lines, totals.items(), strict=True):
-        assert line.startswith(f"loss on the receivers' links: configured {ratio:.0%}, measured ")
+        assert line.startswith(
+            f"loss on the lossy receivers' links: configured {ratio:.0%}, measured "
+        )
         dropped, offered = map(int, re.findall(r"(\d+) of (\d+)", line.replace(",", ""))[0])
         assert sends[ratio] <= offered <= total[1] and dropped <= total[0]
         assert plausible(dropped, offered, ratio)

@@ -8,7 +8,7 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from testbed.analysis.queries.conditions import Conditions
-from testbed.analysis.queries.loss_text import describe_loss
+from testbed.analysis.queries.loss_text import describe_cell_links, describe_loss
 from testbed.evaluation.rows import long_values, row_settings
 from testbed.evaluation.rows.measurement_checks import describe_round_lengths
 from testbed.experiment.settings import RunSettings
@@ -60,7 +60,7 @@ def describe_conditions(
         evidence,
         *_describe_shared_settings(cells, but),
         *_describe_transport(cells),
-        *_describe_network(cells, in_bytes),
+        *describe_network(cells, in_bytes),
     ]
     sentences = [f"Conditions: {', '.join(words)}"]
     if fixed := find_fixed_settings(cells):
@@ -139,10 +139,11 @@ def _may_have_used_tcp(cell: Conditions) -> bool:
     return cell.is_program and cell.sent_tcp
 
 
-def _describe_network(cells: Sequence[Conditions], in_bytes: bool) -> Iterator[str]:
+def describe_network(cells: Sequence[Conditions], in_bytes: bool = False) -> Iterator[str]:
     """Yields phrases on the loss, delay and rates of the network. A shared payload size follows if
     it matters: with rates, with messages of several packets, or `in_bytes`."""
-    yield describe_loss(cells, name_faults=False)
+    loss, links = describe_loss(cells, name_faults=False), describe_cell_links(cells)
+    yield f"{loss} ({links})" if links else loss
     impairments = [each for cell in cells for each in cell.impairments]
     if delay_ms := max(map(impairment_effects.compute_fixed_delay_ms, impairments)):
         yield f"link delays of up to {delay_ms:.4g} ms"

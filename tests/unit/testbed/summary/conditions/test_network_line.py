@@ -77,11 +77,11 @@ def test_a_result_has_one_line_for_all_its_cells(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("loss_ratio", "parameters", "said"),
     [
-        (0.0, {"level1": "loss_ratio=0.5"}, "loss 0 to 75% per path (up to 50% per link)"),
+        (0.0, {"level1": "loss_ratio=0.5"}, "loss 0 to 75% per path"),
         (0.2, {}, "loss 20%"),
     ],
 )
-def test_losses_that_add_up_are_given_per_path_and_per_link(loss_ratio, parameters, said):
+def test_losses_that_add_up_are_given_per_path(loss_ratio, parameters, said):
     cell = {"topology": "hierarchy", "nodes": 16, "impairment_rule": rule_version.LATEST}
     line = network_line.describe_cell_networks(
         [cell | {"loss_ratio": loss_ratio, "parameters": parameters}]
@@ -92,20 +92,31 @@ def test_losses_that_add_up_are_given_per_path_and_per_link(loss_ratio, paramete
 @pytest.mark.parametrize(
     ("topology", "parameters", "said"),
     [
-        ("hierarchy", {"loss_ratio": 0.1}, "receivers' links, after the core"),
-        ("hierarchy", {"access_up": "loss_ratio=0.1"}, "senders' links, before the core"),
-        ("hierarchy", {"level2": "loss_ratio=0.1"}, "level 2 links, before and after the core"),
-        ("two_subnets", {"core_up": "loss_ratio=0.1"}, "level 1 links, before the core"),
+        ("hierarchy", {"loss_ratio": 0.1}, "applies on the receivers' links, after the core"),
+        ("hierarchy", {"access_up": "loss_ratio=0.1"}, "10% from the hosts, before the core"),
+        ("hierarchy", {"level2": "loss_ratio=0.1"}, "10% at level 2, before and after the core"),
+        ("hierarchy", {"links": "r6 loss_ratio=0.7"}, "70% on r2-r6, before and after the core"),
+        ("hierarchy", {"links": "r3>r1 loss_ratio=0.5"}, "50% on r3>r1, before the core"),
         (
             "hierarchy",
-            {"link_loss_ratio": 0.1, "loss_ratio": 0.1},
-            "level 1 links, level 2 links and receivers' links, before and after the core",
+            {"level1": "loss_ratio=0.2", "links": "r6 loss_ratio=0.7"},
+            "20% at level 1, and 70% on r2-r6, before and after the core",
         ),
-        ("fat_tree", {"loss_ratio": 0.1}, "receivers' links, after the core"),
+        (
+            "hierarchy",
+            {"links": "; ".join(f"h{n} loss_ratio=0.0{n}" for n in (1, 3, 5, 7))},
+            "up to 7% in 4 places, before and after the core",
+        ),
+        (
+            "hierarchy",
+            {"link_loss_ratio": 0.1, "loss_ratio": 0.3},
+            "10% at level 1, 10% at level 2, and 30% added at every receiver, before and after the "
+            "core",
+        ),
         (
             "two_subnets",
             {"loss_ratio": 0.5, "access": "burst_packets=10"},
-            "receivers' links, after the core, in bursts",
+            "applies on the receivers' links, after the core, in bursts",
         ),
         ("hierarchy", {"core_delay_ms": 1}, ""),
     ],
@@ -116,8 +127,16 @@ def test_the_line_says_where_the_loss_applies(topology, parameters, said):
     line = network_line.describe_cell_networks(
         [cell | {"loss_ratio": parameters.pop("loss_ratio", 0.0), "parameters": parameters}]
     )[0]
-    assert line.short.partition("; loss applies on the ")[2] == said
-    assert line.text.partition("; loss applies on the ")[2] == said
+    assert line.text.partition("; loss ")[2] == said
+    assert line.short.endswith(f"; loss {said}" if said else "no loss")
+
+
+def test_a_loss_that_differs_between_cells_is_an_upper_limit():
+    cell = {"topology": "hierarchy", "nodes": 16, "impairment_rule": rule_version.LATEST}
+    levels = [{"level1": "loss_ratio=0.2", "level2": f"loss_ratio={ratio}"} for ratio in (0, 0.6)]
+    cells = [cell | {"loss_ratio": 0.0, "parameters": each} for each in levels]
+    line = network_line.describe_cell_networks(cells)[0]
+    assert "; loss 20% at level 1, and up to 60% at level 2, before" in line.short
 
 
 LEVELS = "groups: 2 at the top level, 4 subnets"
