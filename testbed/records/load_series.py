@@ -50,6 +50,12 @@ def sum_counts(
     return Reading(time_ns, packets, byte_count, amounts)
 
 
+def get_slack_rounds(*, is_virtual: bool) -> float:
+    """Returns by how much an interval of a recording may fall short of whole rounds. In real time,
+    the counters are read up to a tenth of a round late, unless the machine is too busy."""
+    return 0.0 if is_virtual else 0.1
+
+
 def count_interval_rounds(rounds: float) -> int:
     """Returns the length of the intervals, in rounds, for a run of this many rounds."""
     length = 1

@@ -42,8 +42,11 @@ class Recording:
 class Recorder:
     """Keeps a bounded number of the readings of one gossip."""
 
-    def __init__(self, graph: Graph, counted: Collection[str], round_s: float) -> None:
-        """`counted` names the routers and switches that have counters."""
+    def __init__(
+        self, graph: Graph, counted: Collection[str], round_s: float, *, is_virtual: bool
+    ) -> None:
+        """`counted` names the routers and switches that have counters. `is_virtual` says whether
+        the times are virtual."""
         self._has_core = bool(graph.cores) and all(name in counted for name in graph.cores)
         # The keys of `graph.numbers` are the names of all routers.
         names = [name for name in graph.numbers if name in counted]
@@ -56,6 +59,7 @@ class Recorder:
         self._places = [graph.places[name, name] for name in names]
         """The row of each recorded router in `Load.amounts`."""
         self._round_ns = self._interval_ns = round(round_s * 1e9)
+        self._slack_ns = self._round_ns * load_series.get_slack_rounds(is_virtual=is_virtual)
         self._readings: list[Reading] = []
 
     def add(self, time_ns: int, load: Load) -> None:
@@ -73,20 +77,21 @@ class Recorder:
     def make_recording(
         self, time_ns: int, load: Load, changes: Sequence[Change], lateness: str
     ) -> Recording:
-        """Returns the recording up to a last reading. A remainder of less than half a round joins
-        the interval before it, because its rate would be mostly noise."""
+        """Returns the recording up to a last reading. A remainder of less than a round joins the
+        interval before it, so only a recording of less than a round has a shorter interval."""
         readings = [*self._readings]
-        if len(readings) > 1 and time_ns - readings[-1].time_ns < self._round_ns / 2:
+        if len(readings) > 1 and not self._has_passed(self._round_ns, time_ns):
             readings.pop()
         if time_ns > readings[-1].time_ns:
             readings.append(self._make_reading(time_ns, load))
         return Recording(self._levels, self._has_core, readings, [*changes], lateness)
 
     def _ends_interval(self, time_ns: int) -> bool:
-        if not self._readings:
-            return True
-        # In real time, a reading is a little early or late.
-        return time_ns - self._readings[-1].time_ns >= self._interval_ns - self._round_ns / 2
+        return not self._readings or self._has_passed(self._interval_ns, time_ns)
+
+    def _has_passed(self, duration_ns: int, time_ns: int) -> bool:
+        """Returns whether this duration lies between the last stored reading and a time."""
+        return time_ns - self._readings[-1].time_ns >= duration_ns - self._slack_ns
 
     def _make_reading(self, time_ns: int, load: Load) -> Reading:
         totals = np.zeros((len(self._rows), 6), np.int64)

@@ -177,6 +177,9 @@ class GossipCommands:
         self._print_configured_loss()
 
     def _set_loss(self, ratio_text: str, *nodes: str) -> None:
+        if "level" in nodes and "level" not in self.mn:
+            number = next(filter(str.isdecimal, nodes), "1")
+            raise UsageError(f"write a level as one word: `loss {ratio_text} level{number}`")
         if len(nodes) > 2:
             raise UsageError("name one host or subnet, or the two ends of a link")
         ratio = _parse_ratio(ratio_text)
@@ -304,8 +307,8 @@ class GossipCommands:
         recent = counts[counts["round"] >= counts["round"].max() - _LOAD_ROUNDS - 0.5]
         by_name = recent.groupby("name", sort=False)[["round", "packets", "bytes"]]
         table, increase = by_name.last(), by_name.last() - by_name.first()
-        heading = f"per round (last {increase['round'].max():.0f})"
-        table[heading] = increase["packets"] / increase["round"]
+        heading = f"per round (last {max(increase['round'].max(), 1):.0f})"
+        table[heading] = increase["packets"] / increase["round"].clip(lower=1)
         controller = self._get_state().controller
         graph = controller.layout.graph
         levels = [] if routers else progress_tables.format_level_rows(graph, table[heading])
@@ -323,7 +326,7 @@ class GossipCommands:
             packets = last.load.core_packets - first.load.core_packets
             rounds = increase["round"].max()
             core = abbreviate_distinct_names(sorted(monitor.session.graph.cores))
-            self._print(f"core {core}: {packets / (rounds or 1):.1f} packets per round")
+            self._print(f"core {core}: {packets / max(rounds, 1):.1f} packets per round")
 
     def _print_losses(self, routers: list[str]) -> bool:
         """Prints the loss and the overflows on the links of these routers, or else on all. Returns

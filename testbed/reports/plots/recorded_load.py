@@ -174,6 +174,8 @@ class RecordedLoad:
             f"of {self.time_unit.format_durations(medians_s, 2)}.",
             self.split.note,
         ]
+        if any(map(self._has_short_interval, self.lines)):
+            sentences.append("An interval shorter than a round is counted as one round.")
         if self.split.settings and len(self.gossips) == 1 and self.gossips[0].is_late:
             sentences.append("The machine was late.")
         round_s = self.time_unit.round_s
@@ -193,10 +195,17 @@ class RecordedLoad:
         )
         return " ".join(filter(None, sentences))
 
+    def _has_short_interval(self, line: _Line) -> bool:
+        durations_s = line.intervals["duration_s"]
+        return bool(self.gossips[line.gossip].is_shorter_than_round(durations_s).any())
+
     def _compute_curve(self, line: _Line, metric: str) -> pd.DataFrame:
         load, rows = LOADS[metric], line.intervals
-        factor = load.factor * (self.gossips[line.gossip].round_s if load.is_per_round else 1)
-        values = factor * rows[load.column] / rows["duration_s"]
+        gossip = self.gossips[line.gossip]
+        factor = load.factor * (gossip.round_s if load.is_per_round else 1)
+        # Hosts send in bursts, so a part of a round says nothing about the rest of it.
+        is_short = gossip.is_shorter_than_round(rows["duration_s"])
+        values = factor * rows[load.column] / rows["duration_s"].mask(is_short, gossip.round_s)
         return rows[["time_s", "duration_s"]].assign(value=values)
 
     def _set_axis(

@@ -172,3 +172,25 @@ def test_the_band_of_long_loads_has_one_sample_per_run(
     assert np.allclose(curve["mean"], (first + second) / 2)
     # Student's t for one degree of freedom, times the standard error of two values.
     assert np.allclose(curve["high"] - curve["mean"], 12.7062 * abs(first - second) / 2)
+
+
+def test_less_than_a_round_is_not_scaled_up(start_network, tmp_path: Path) -> None:
+    """Each rumor takes no time. Two copies and their two ACKs cross the core."""
+    gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("centralized")
+    gossip.measure_spread(3)
+    result = gossip.save(results=tmp_path, plots=False)
+    figure = result.plot(x="time", y="core_packets_per_round", ax=(axes := Figure().subplots()))
+    assert [*axes.lines[0].get_ydata()] == pytest.approx([3 * 4] * 2)
+    assert "shorter than a round" in figure.caption
+
+
+def test_multicasts_between_rounds_leave_no_short_interval(start_network, tmp_path: Path) -> None:
+    gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("centralized")
+    for rounds in 0.5, 1.6, 1.95, 1.6, 1.6:
+        gossip.multicast("h1").wait()
+        gossip.wait(rounds=rounds)
+    rows = gossip.save(results=tmp_path, plots=False).recording.query("router == 'r0'")
+    assert rows["duration_s"].min() >= gossip.round_s
+    assert rows["round"].is_unique
+    assert (abs(rows["round"] - rows["time_s"] / gossip.round_s) <= 1).all()
+    assert rows["core_packets"].sum() == 5 * 4

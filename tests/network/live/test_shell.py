@@ -98,6 +98,11 @@ def test_a_terminal_without_a_display_points_to_attach(monkeypatch) -> None:
     assert said.stdout.count("run `testbed attach h1` in another terminal") == 3
 
 
+def test_a_level_in_two_words_gets_its_spelling() -> None:
+    said = piped("loss 0.5 level 2\n", "two_subnets", "--nodes", "2")
+    assert "write a level as one word: `loss 0.5 level2`" in said.stdout
+
+
 def test_a_netem_command_works_or_names_the_alternatives() -> None:
     netem = "h1 tc qdisc replace dev h1-eth0 root netem loss 10%\nh1 tc qdisc\n"
     said = piped(netem + "h1 tc qdisc add dev lo root unheard\n", "two_subnets", "--nodes", "2")

@@ -38,6 +38,11 @@ class RecordedGossip:
     def protocol(self) -> str:
         return self.cells[0].protocol
 
+    def is_shorter_than_round(self, durations_s: pd.Series[float]) -> pd.Series[bool]:
+        slack = load_series.get_slack_rounds(is_virtual=self.cells[0].run.clock == "skip")
+        # The clock counts whole nanoseconds.
+        return durations_s < self.round_s * (1 - slack) - 1e-9
+
     def list_settings(self) -> dict[str, Any]:
         """Returns the settings that all its runs share."""
         first, *others = (_list_settings(cell) for cell in self.cells)
@@ -78,7 +83,9 @@ def tabulate_recording(tables: RunTables) -> pd.DataFrame:
         rows = _convert_to_seconds(tables.recording[tables.recording["gossip"] == gossip.number])
         if len(rows):
             rows.insert(1, "protocol", gossip.protocol)
-            rows.insert(2, "round", np.rint(rows["time_s"] / gossip.round_s).astype(int))
+            rows.insert(
+                2, "round", rows["time_s"].map(_number_rounds(gossip, rows["time_s"].unique()))
+            )
             texts = _assign_changes(gossip.changes, rows["time_s"].unique())
             frames.append(rows.assign(changes=rows["time_s"].map(texts)))
     if not frames:
@@ -103,6 +110,16 @@ def describe_changes(
     if len(phrases) > most:
         phrases[most:] = [f"and {len(phrases) - most} more"]
     return "; ".join(phrases)
+
+
+def _number_rounds(gossip: RecordedGossip, starts_s: Iterable[float]) -> dict[float, int]:
+    """Returns the round in which each interval starts, by its start. That is the nearest round, or
+    the next one if the previous interval began late enough to have the same."""
+    numbers, number = {}, -1
+    for start_s in starts_s:
+        nearest = round(start_s / gossip.round_s)
+        number = numbers[start_s] = nearest + 1 if nearest <= number else nearest
+    return numbers
 
 
 def _list_settings(cell: Conditions) -> Mapping[str, Any]:

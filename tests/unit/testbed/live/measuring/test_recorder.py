@@ -22,7 +22,7 @@ def make_load(graph: Graph, packets: int) -> SimpleNamespace:
 
 @pytest.mark.parametrize(("rounds", "length"), [(250, 1), (252, 2), (4000, 16)])
 def test_intervals_double_beyond_250_rounds(rounds: int, length: int) -> None:
-    recorder = Recorder(GRAPH, GRAPH.numbers, 1.0)
+    recorder = Recorder(GRAPH, GRAPH.numbers, 1.0, is_virtual=True)
     for number in range(rounds + 1):
         recorder.add(number * SECOND_NS, load := make_load(GRAPH, 3 * number))
     readings = recorder.make_recording(rounds * SECOND_NS, load, [], "").readings
@@ -30,9 +30,20 @@ def test_intervals_double_beyond_250_rounds(rounds: int, length: int) -> None:
     assert {*np.diff([each.totals[0, 4] for each in readings])} == {3 * length}
 
 
+@pytest.mark.parametrize(
+    ("is_virtual", "kept_ms"), [(True, [0, 1000, 2600, 4300]), (False, [0, 1000, 1950, 4300])]
+)
+def test_an_interval_lasts_a_round_apart_from_real_jitter(is_virtual, kept_ms) -> None:
+    recorder = Recorder(GRAPH, GRAPH.numbers, 1.0, is_virtual=is_virtual)
+    for time_ms in 0, 600, 1000, 1950, 2600, 3600:
+        recorder.add(time_ms * 10**6, load := make_load(GRAPH, time_ms))
+    readings = recorder.make_recording(4300 * 10**6, load, [], "").readings
+    assert [each.time_ns // 10**6 for each in readings] == kept_ms
+
+
 def test_a_large_network_records_only_its_core() -> None:
     graph = catalog.build("hierarchy", branches="6x6", hosts=36)
-    recorder = Recorder(graph, graph.numbers, 1.0)
+    recorder = Recorder(graph, graph.numbers, 1.0, is_virtual=True)
     recorder.add(0, load := make_load(graph, 0))
     assert recorder.make_recording(1, load, [], "").levels == {"r0": 0}
 
