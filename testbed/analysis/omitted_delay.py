@@ -15,6 +15,10 @@ from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.by_run import get_run_column
 from testbed.analysis.queries.load import link_utilization
 from testbed.records.tables import RunTables, cached_frame
+from topologies.graph import Graph
+
+MAX_RATIO = 0.05
+"""If the omitted delay may exceed this fraction of a time, that time is only a lower bound."""
 
 
 def find_omitted_delays(tables: RunTables, metric: str, runs: pd.Series[int]) -> pd.Series[float]:
@@ -42,14 +46,21 @@ def compute_omitted_seconds(tables: RunTables) -> pd.Series[float]:
         events = tables.events[tables.events["run"].isin(runs)]
         sends = events[events["event"] == "send"]
         round_s = float(get_run_column(tables, "round_s")[runs].min())
-        wait_ms = link_utilization.estimate_longest_wait_ms(
-            link_utilization.tabulate_sends(sends, round_s), cell.graph
-        )
-        message_s = (cell.link_use.transmission_ms + wait_ms) / 1000
+        hop_s = estimate_hop_s(sends, round_s, cell.graph, cell.link_use.transmission_ms)
         # A failure detector delivers nothing, and its news may pass through every host.
         hops = tables.deliveries.groupby("run")["hop"].max().reindex(runs).fillna(cell.nodes - 1)
-        omitted_s[runs] = message_s * sends["type"].nunique() * hops.clip(lower=1)
+        omitted_s[runs] = hop_s * hops.clip(lower=1)
     return omitted_s
+
+
+def estimate_hop_s(
+    sends: pd.DataFrame, round_s: float, graph: Graph, transmission_ms: float
+) -> float:
+    """Returns the delay that the rates may add to each hop of runs with these send events.
+    `transmission_ms` is that of their `LinkUse`."""
+    table = link_utilization.tabulate_sends(sends, round_s)
+    wait_ms = link_utilization.estimate_longest_wait_ms(table, graph)
+    return (transmission_ms + wait_ms) / 1000 * sends["type"].nunique()
 
 
 def describe_remedy() -> str:

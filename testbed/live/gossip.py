@@ -20,7 +20,12 @@ from testbed.api import Result
 from testbed.errors import UsageError
 from testbed.live import notices
 from testbed.live.changes import Change
-from testbed.live.gossip_settings import check_positive
+from testbed.live.gossip_settings import (
+    MAX_LOAD_ROUNDS,
+    MAX_WAIT_S,
+    MIN_LOAD_ROUNDS,
+    check_positive,
+)
 from testbed.live.gossip_state import GossipState
 from testbed.live.impairments import Direction
 from testbed.live.layout import Layout, natural_sort_key
@@ -39,6 +44,9 @@ class Gossip:
 
     You get a warning if the machine was too busy to measure accurately, or if packets were lost
     beyond the links' configured loss. If an agent has failed, the next call raises `TestbedError`.
+
+    Threads may share a gossip. They take turns to multicast, measure and save, and in virtual time
+    also to wait. A forked child that uses a running gossip gets a `UsageError`.
     """
 
     protocol: str
@@ -73,7 +81,8 @@ class Gossip:
         spreading.
         """
         sources = [] if source is None else [self._state.controller.hosts.resolve_host(source)]
-        return self._state.multicast(sources)[0]
+        with self._state.controller.monitor.turn:
+            return self._state.multicast(sources)[0]
 
     def kill(self, *hosts: Any) -> None:
         """Crashes the agents of these hosts, or of a subnet. The hosts still answer pings."""
@@ -135,27 +144,29 @@ class Gossip:
 
     def wait(self, *, rounds: float | None = None, seconds: float | None = None) -> None:
         """Lets the hosts gossip for a number of `rounds` or `seconds`. Give one of the two.
-        Unlike `time.sleep`, this also advances virtual time."""
+        Unlike `time.sleep`, this also advances virtual time. The limit is a billion seconds."""
         if (rounds is None) == (seconds is None):
             raise UsageError("wait: give either rounds or seconds, such as wait(rounds=20)")
         if rounds is not None:
-            seconds = check_positive("rounds", rounds) * self.round_s
+            seconds = check_positive("rounds", rounds, MAX_WAIT_S // self.round_s) * self.round_s
         monitor = self._state.controller.monitor
         monitor.check()
-        monitor.wait(check_positive("seconds", seconds))
+        with monitor.turn_to_wait:
+            monitor.wait(check_positive("seconds", seconds))
         monitor.record_changes()
         monitor.check()
 
     def core_load(self, rounds: float = 20) -> float:
         """Measures the core load for the given number of rounds, in packets per round. After
         `multicast().wait()`, that is the load while all hosts gossip. Before the first multicast,
-        it is the idle load of a failure detector.
+        it is the idle load of a failure detector. `rounds` ranges from 0.001 to a million.
 
         Implementation: while all hosts are gossiping, the load is measured in intervals of about
         5 s. If the machine falls behind during an interval, that interval is repeated up to three
         times.
         """
-        return measure_current_load(self._state, check_positive("rounds", rounds))
+        with self._state.controller.monitor.turn:
+            return measure_current_load(self._state, _check_load_rounds(rounds))
 
     def measure_spread(self, repeats: int = 20, source: Any = None) -> list[Spread]:
         """Spreads `repeats` rumors from a host, stops them, and returns them. The default `source`
@@ -167,7 +178,8 @@ class Gossip:
         repeated, up to three times. Rumors interrupted by Ctrl-C are also discarded.
         """
         _check_repeats(repeats)
-        return self._state.measure_spread(int(repeats), source)
+        with self._state.controller.monitor.turn:
+            return self._state.measure_spread(int(repeats), source)
 
     def measure_load(self, rounds: float | None = None, repeats: int | None = None) -> float:
         """Returns the core load, in packets per round, while all hosts gossip one rumor.
@@ -186,10 +198,11 @@ class Gossip:
         Implementation: rumors are measured concurrently if they cannot affect each other. If the
         machine falls behind, that part of the measurement is repeated with half as many rumors.
         """
-        whole_rounds = None if rounds is None else math.ceil(check_positive("rounds", rounds))
+        whole_rounds = None if rounds is None else math.ceil(_check_load_rounds(rounds))
         if repeats is not None:
             _check_repeats(repeats)
-        return measure_saturated_load(self._state, whole_rounds, repeats)
+        with self._state.controller.monitor.turn:
+            return measure_saturated_load(self._state, whole_rounds, repeats)
 
     def convictions(self) -> pd.DataFrame:
         """Returns a row for each time a failure detector, such as `swim`, declared a host dead.
@@ -249,9 +262,16 @@ class Gossip:
 
         If a claim or the label is invalid, the runs are stored before the error is raised.
         """
-        return save_gossips(
-            [self._state], name, label, claims=claims, expect=expect, results=results, plots=plots
-        )
+        with self._state.controller.monitor.turn:
+            return save_gossips(
+                [self._state],
+                name,
+                label,
+                claims=claims,
+                expect=expect,
+                results=results,
+                plots=plots,
+            )
 
     def counts(self) -> pd.DataFrame:
         """Returns the agents' packet counts for each router and each link between routers, sampled
@@ -311,6 +331,7 @@ class Gossip:
 
     def stop(self) -> None:
         """Stops the agents. Calling `start_gossip` again or stopping the network also does this."""
+        self._state.controller.monitor.check_process()
         self._state.stop()
 
     def __repr__(self) -> str:
@@ -329,6 +350,10 @@ class Gossip:
 def get_gossip_state(gossip: Gossip) -> GossipState:
     """Returns the internal state. This is a function so that users do not see it as a member."""
     return gossip._state
+
+
+def _check_load_rounds(rounds: Any) -> float:
+    return check_positive("rounds", rounds, MAX_LOAD_ROUNDS, MIN_LOAD_ROUNDS)
 
 
 def _check_repeats(repeats: Any) -> None:

@@ -1,11 +1,10 @@
 """Checks the arguments of live gossip. `start_gossip` accepts the same values as an experiment."""
 
-import math
 import random
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from numbers import Real
-from typing import Any
+from typing import Any, cast
 
 from agents.options import describe, make, option, suggest_names
 from testbed.errors import UsageError
@@ -18,6 +17,12 @@ from testbed.live import notices
 
 COMMON_SETTINGS = ("round_s", "timing", "payload_bytes", "seed", "core")
 """The settings that all protocols accept."""
+
+MAX_WAIT_S = 1e9
+"""About 30 years. The agents' clock has 63 bits of nanoseconds, which last nine times as long."""
+MIN_LOAD_ROUNDS, MAX_LOAD_ROUNDS = 1e-3, 1e6
+"""The length of a load measurement. Even with the shortest or the longest round, the agents' clock
+can represent it."""
 
 _DEFAULT_ROUND_S = 0.2
 _ROUND_PER_HOST_S = 0.001
@@ -99,9 +104,12 @@ def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> StartC
     )
 
 
-def check_positive(name: str, value: Any) -> float:
-    """Returns the argument `name` as a float. Raises `UsageError` unless it is a positive, finite
-    number."""
-    if isinstance(value, bool) or not isinstance(value, Real) or not 0 < float(value) < math.inf:
+def check_positive(name: str, value: Any, most: float = MAX_WAIT_S, least: float = 0) -> float:
+    """Returns the argument `name` as a float. Raises `UsageError` unless it is a positive number
+    from `least` to `most`."""
+    if isinstance(value, bool) or not isinstance(value, Real) or value <= 0:
         raise UsageError(f"{name}={value!r}: must be a positive number")
+    if not least <= cast("float", value) <= most:
+        limits = f"between {least:g} and" if least else "at most"
+        raise UsageError(f"{name}={value!r}: must be {limits} {int(most):,}")
     return float(value)

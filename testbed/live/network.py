@@ -88,12 +88,19 @@ class InstrumentedNetwork(net.Network):
         return gossip
 
     def stop(self) -> None:
+        if self._belongs_to_parent():
+            return
         try:
             self._live_state.stop()
         finally:
             # If the user already knows of an overload, the base class warns instead of raising.
             self._has_void_runs = self._live_state.has_reported_overload
             super().stop()
+
+    def _belongs_to_parent(self) -> bool:
+        """Returns whether this is a forked child, whose exit must not end its parent's gossip."""
+        monitor = self._live_state.monitor
+        return monitor is not None and monitor.belongs_to_parent
 
     def socket(self, host: Any, kind: int = SOCK_DGRAM) -> Socket:
         """Returns an IPv4 socket on a host (UDP by default), which closes with the network."""
@@ -278,7 +285,7 @@ class Network(InstrumentedNetwork):
     def stop(self) -> None:
         """Closes the sockets, stops the hosts' processes and removes the network. It is safe to
         call this more than once."""
-        if not self._stopped:
+        if not (self._stopped or self._belongs_to_parent()):
             self._stopped = True
             self._forbid_commands("")
             super().stop()

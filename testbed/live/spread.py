@@ -10,8 +10,9 @@ from collections.abc import Iterator
 
 import pandas as pd
 
+from testbed.errors import UsageError
 from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus, WaitLimit
-from testbed.live import notices
+from testbed.live import notices, virtual_time
 from testbed.live.gossip_settings import check_positive
 from testbed.live.measuring.runs import Run
 from testbed.live.measuring.samples import Sample, describe_lateness
@@ -25,6 +26,8 @@ class Rumor:
     def __init__(self, controller: RunController, run: Run, source: str) -> None:
         self.controller, self.monitor = controller, controller.monitor
         self.run, self.source = run, source
+        self._omitted: tuple[Sample, virtual_time.OmittedDelay] | None = None
+        """The last result of `estimate_omitted_delay`, with the sample up to which it holds."""
 
     def poll_until_done(self, timeout_s: float | None = None) -> Iterator[None]:
         """Yields after each short wait until the multicast is complete or the wait times out."""
@@ -65,6 +68,22 @@ class Rumor:
         nodes = self.run.alive & times_ns.keys()
         return {node: self.run.round_of(times_ns[node]) for node in nodes}
 
+    def estimate_omitted_delay(self) -> virtual_time.OmittedDelay:
+        """Returns by how much the arrivals may be too early, because virtual time ignores rates."""
+        session, run = self.monitor.session, self.run
+        if not (session.virtual_time_fleet and virtual_time.has_rates(session.graph)):
+            return virtual_time.OmittedDelay(0, {})
+        last = self.take_last_sample()
+        if self._omitted is None or self._omitted[0] is not last:
+            omitted = virtual_time.estimate_omitted_delay(run, last.time_ns, session.graph)
+            self._omitted = last, omitted
+        return self._omitted[1]
+
+    def has_lower_bound(self) -> bool:
+        """Returns whether the time of the last arrival is only a lower bound."""
+        seconds = max(self.get_arrival_rounds().values(), default=0) * self.run.order.round_s
+        return self.estimate_omitted_delay().is_significant(seconds)
+
     def list_hosts_without_rumor(self) -> list[str]:
         """Returns the live hosts that lack the rumor now. Unlike `Spread.missing`, this includes
         hosts that have restarted since the multicast was complete."""
@@ -97,7 +116,11 @@ class Rumor:
 
 class Spread:
     """One multicast, from `Gossip.multicast`. Its results are final once it has reached all live
-    hosts, unless you wait again after a restart. `print` shows them in one line."""
+    hosts, unless you wait again after a restart. `print` shows them in one line.
+
+    Virtual time ignores the links' rates. If they may add over 5% to a time, `print` shows it as a
+    lower bound, and `rounds`, `seconds` or `arrivals` raises `UsageError` instead of returning it.
+    """
 
     source: str
     """The host that sent it."""
@@ -113,19 +136,23 @@ class Spread:
         in total. A warning then lists the missing hosts. The hosts keep gossiping in both cases, so
         you can wait again.
         """
-        for _ in self._rumor.poll_until_done(timeout_s):
-            pass
+        monitor = self._rumor.monitor
+        with monitor.turn_to_wait:
+            for _ in self._rumor.poll_until_done(timeout_s):
+                pass
         if self.missing:
             notices.warn(str(self))
         notices.warn_if_late(self.late)
-        self._rumor.check_balance()
+        with monitor.turn:
+            self._rumor.check_balance()
         return self
 
     def stop(self) -> None:
         """Ends this rumor on all hosts. Its results remain available."""
         rumor = self._rumor
-        if rumor.run in rumor.monitor.running:
-            rumor.controller.end_runs([rumor.run])
+        with rumor.monitor.turn:
+            if rumor.run in rumor.monitor.running:
+                rumor.controller.end_runs([rumor.run])
 
     @property
     def reached(self) -> int:
@@ -142,7 +169,14 @@ class Spread:
     @property
     def rounds(self) -> float:
         """The time until the last live host received the rumor; infinite if any is missing."""
-        return math.inf if self.missing else max(self._rumor.get_arrival_rounds().values())
+        if self.missing:
+            return math.inf
+        rumor = self._rumor
+        rounds = max(rumor.get_arrival_rounds().values())
+        if rumor.has_lower_bound():
+            omitted_s = rumor.estimate_omitted_delay().compute_seconds()
+            raise self._make_bound_error("all hosts", rounds, omitted_s)
+        return rounds
 
     @property
     def seconds(self) -> float:
@@ -179,7 +213,12 @@ class Spread:
         the rumor, as a fractional `round` and in `seconds`. Both are NaN for a missing host."""
         rumor = self._rumor
         hosts, graph = rumor.controller.hosts, rumor.monitor.session.graph
-        rounds = rumor.get_arrival_rounds()
+        rounds, omitted = rumor.get_arrival_rounds(), rumor.estimate_omitted_delay()
+        for node in sorted(rounds, key=rounds.__getitem__, reverse=True):
+            if omitted.is_significant(rounds[node] * rumor.run.order.round_s, node):
+                raise self._make_bound_error(
+                    hosts.names[node], rounds[node], omitted.compute_seconds(node)
+                )
         rows = [
             (hosts.names[node], graph.host(node).subnet, rounds.get(node, math.nan))
             for node in hosts.sort_nodes(rumor.run.alive)
@@ -187,12 +226,25 @@ class Spread:
         table = pd.DataFrame(rows, columns=["host", "subnet", "round"])
         return table.assign(seconds=table["round"] * rumor.run.order.round_s)
 
+    def _make_bound_error(self, receiver: str, rounds: float, omitted_s: float) -> UsageError:
+        time_ms = 1e3 * rounds * self._rumor.run.order.round_s
+        return UsageError(
+            f'clock="skip" ignores the links\' rates, which may add {1e3 * omitted_s:,.3f} ms to '
+            f"the {time_ms:,.3f} ms from {self.source} to {receiver}; measure times with "
+            'clock="real"'
+        )
+
     def __repr__(self) -> str:
         rumor, run = self._rumor, self._rumor.run
         text = f"the rumor from {self.source} reached {self.reached} of {len(run.alive)} hosts"
         missing, packets = self.missing, self.core_packets
-        rounds = run.round_of(rumor.take_last_sample().time_ns) if missing else self.rounds
-        text += f" {'after' if missing else 'in'} {rounds:.1f} rounds"
+        is_lower_bound = not missing and rumor.has_lower_bound()
+        if missing:
+            rounds = run.round_of(rumor.take_last_sample().time_ns)
+            text += f" after {rounds:.1f} rounds"
+        else:
+            rounds = max(rumor.get_arrival_rounds().values())
+            text += f" in {'at least ' if is_lower_bound else ''}{rounds:.1f} rounds"
         seconds = rounds * run.order.round_s
         text += f" ({seconds * 1e3:.1f} ms)" if rounds < 1 else f" ({seconds:.2f} s)"
         if packets is not None:
@@ -201,6 +253,8 @@ class Spread:
                 text += " until then, idle traffic included"
             if run.has_mixed_counts:
                 text += " (from several rumors)"
+        if is_lower_bound:
+            text += "; virtual time ignores the links' rates"
         if missing and run.end:
             text += ", and has ended"
         return f"{text}; missing: {abbreviate_distinct_names(missing)}" if missing else text

@@ -141,6 +141,8 @@ def _list_legend_remarks(spread: Spread) -> list[str]:
         remarks.append("load of several rumors")
     if rumor.take_last_sample().counter_error or run.samples[-1].counter_error:
         remarks.append("load too low")
+    if rumor.has_lower_bound():
+        remarks.append("times are lower bounds")
     if spread.late:
         remarks.append("machine late")
     return remarks

@@ -8,11 +8,14 @@ The `find_*_need` functions name a feature that needs real time, or return "" if
 `order` is the command that starts a protocol on the agents.
 """
 
+from collections.abc import Mapping
+from typing import NamedTuple
 lazy from dataclasses import replace
 
 lazy import pandas as pd
 
 lazy from agents.trace import Event
+lazy from testbed.analysis import omitted_delay
 lazy from testbed.analysis.queries.load import link_utilization
 lazy from testbed.errors import UsageError
 lazy from testbed.experiment.plan import virtual_time
@@ -22,6 +25,7 @@ lazy from testbed.experiment.settings import RunSettings
 lazy from testbed.live import manual_changes
 lazy from testbed.live.changes import Change
 lazy from testbed.live.impairments import LinkImpairments
+lazy from testbed.live.measuring.runs import Run
 lazy from testbed.live.saving import saved_cells
 lazy from testbed.live.saving.description import Description, apply_impairments
 lazy from testbed.records.events import Piece, join_trace_chunks, make_events
@@ -67,6 +71,43 @@ def check_new_impairment(name: str, before: Impairment, after: Impairment) -> No
             f'clock="skip": {name}: only the loss of a link can change; use net.set_loss or '
             'net.set_link_loss, or clock="real"'
         )
+
+
+class OmittedDelay(NamedTuple):
+    """The delay that the links' rates may add to the arrivals of one multicast."""
+
+    hop_s: float
+    hops: Mapping[int, int]
+    """The length of the path to each node that received it, except for the source."""
+
+    def compute_seconds(self, node: int | None = None) -> float:
+        """Returns the delay of one node's arrival, or by default of the last arrival."""
+        hops = max(self.hops.values(), default=0) if node is None else self.hops.get(node, 0)
+        return self.hop_s * hops
+
+    def is_significant(self, time_s: float, node: int | None = None) -> bool:
+        return self.compute_seconds(node) > omitted_delay.MAX_RATIO * time_s
+
+
+def has_rates(graph: Graph) -> bool:
+    return any(each.rate_mbit for each in graph.impairments())
+
+
+def estimate_omitted_delay(run: Run, until_ns: int, graph: Graph) -> OmittedDelay:
+    """Applies the estimate of saved results to the records of a run up to a time."""
+    records, hosts, _ = join_trace_chunks(run.records)
+    is_used = records["time_ns"] <= until_ns
+    events = make_events(records[is_used], hosts[is_used], pd.Series({run.number: run.start_ns}))
+    sends, round_s = events[events["event"] == "send"], run.order.round_s
+    if sends.empty:
+        return OmittedDelay(0, {})
+    use = link_utilization.compute_use(
+        link_utilization.tabulate_sends(sends, round_s), round_s, graph
+    )
+    hop_s = omitted_delay.estimate_hop_s(sends, round_s, graph, use.transmission_ms)
+    arrivals = events[(events["event"] == "deliver") & ~events["host"].isin(run.order.sources)]
+    hops = arrivals["hop"].clip(lower=1)
+    return OmittedDelay(hop_s, dict(zip(arrivals["host"].tolist(), hops.tolist(), strict=True)))
 
 
 class GossipChecks:

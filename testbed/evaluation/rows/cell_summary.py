@@ -57,9 +57,6 @@ lazy from testbed.analysis.queries.load.core_choice import find_busier_than_core
 CONFIDENCE_LEVEL = 0.95
 """The confidence level of the intervals."""
 _MTU = 1500
-MAX_OMITTED_DELAY_RATIO = 0.05
-"""Virtual time ignores the links' rates. If that may have shortened a time by more than this
-fraction, the time is shown as a lower bound."""
 
 
 def summarize_cells(tables: RunTables) -> list[Row]:
@@ -316,7 +313,7 @@ def _add_omitted_delays(row: dict[str, Any], tables: RunTables, runs: pd.Series[
         omitted = float(omitted_delay.find_omitted_delays(tables, name, runs).mean())
         if omitted and row[name]["mean"] is not None:
             row.setdefault("omitted_delay", {})[name] = omitted
-            if omitted > MAX_OMITTED_DELAY_RATIO * row[name]["mean"]:
+            if omitted > omitted_delay.MAX_RATIO * row[name]["mean"]:
                 row[name] |= {"is_lower_bound": True, "low": None, "high": None}
 
 

@@ -10,7 +10,7 @@ given number of rounds. A *program* is an external program that runs in place of
 from collections.abc import Iterable, Sequence
 from itertools import compress
 
-from testbed.analysis import metrics
+from testbed.analysis import metrics, omitted_delay
 from testbed.analysis.metrics.registry import display, traits
 from testbed.analysis.queries.load import added_load
 from testbed.analysis.queries.load.cost_period import UNTIL_END, format_count_end
@@ -60,7 +60,7 @@ def omits_transmission_delay(metric: str, row: Row) -> bool:
     """Returns whether a time is only a lower bound, because virtual time ignores the links'
     rates."""
     omitted = row.get("omitted_delay", {}).get(metric, 0)
-    return omitted > 0 and omitted > cell_summary.MAX_OMITTED_DELAY_RATIO * _get_mean(row, metric)
+    return omitted > 0 and omitted > omitted_delay.MAX_RATIO * _get_mean(row, metric)
 
 
 def omits_queued_bytes(metric: str, row: Row) -> bool:

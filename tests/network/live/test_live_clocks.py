@@ -364,3 +364,48 @@ def test_a_queue_of_the_user_stops_virtual_time(start_network) -> None:
     for use in lambda: gossip.wait(rounds=1), net.start_gossip:
         with pytest.raises(testbed.TestbedError, match="a queue that tc has set"):
             use()
+
+
+def test_a_time_that_the_rates_would_raise_is_only_a_lower_bound(start_network) -> None:
+    """Three frames of over 1,200 bytes need over 28 ms to leave h1 at 1 Mbit/s."""
+    net = start_network("two_subnets", nodes=4, access="rate_mbit=1", clock="skip")
+    gossip = net.start_gossip("centralized", round_s=0.5, payload_bytes=1200, seed=1)
+    spread = gossip.multicast("h1").wait()
+    assert "in at least 0.0 rounds" in str(spread)
+    for read in lambda: spread.seconds, lambda: spread.rounds, spread.arrivals:
+        with pytest.raises(UsageError, match='measure times with clock="real"') as error:
+            read()
+        assert float(str(error.value).split("may add ")[1].split()[0]) > 28
+    assert (spread.reached, spread.missing, spread.core_packets) == (4, [], 2 * 2)  # with ACKs
+    assert list_series(get_gossip_state(gossip))[0].remarks == ["times are lower bounds"]
+
+
+def test_times_that_the_rates_hardly_change_can_be_read(start_network) -> None:
+    """At 100 Mbit/s, the same frames need under 1 ms, whereas two links delay them by 40 ms."""
+    net = start_network("two_subnets", nodes=4, access="rate_mbit=100,delay_ms=20", clock="skip")
+    spread = net.start_gossip("centralized", payload_bytes=1200).multicast("h1").wait()
+    assert spread.seconds == pytest.approx(0.04)
+    assert [*spread.arrivals()["seconds"]] == pytest.approx([0, 0.04, 0.04, 0.04])
+    assert "in 0.2 rounds (40.0 ms)" in str(spread)
+
+
+def test_an_early_arrival_may_be_a_lower_bound_although_the_last_is_exact(start_network) -> None:
+    settings = {"access": "rate_mbit=100", "level1": "delay_ms=20"}
+    net = start_network("two_subnets", nodes=4, clock="skip", **settings)
+    spread = net.start_gossip("centralized").multicast("h1").wait()
+    assert spread.seconds == pytest.approx(0.04)
+    with pytest.raises(UsageError, match=r"0\.000 ms from h1 to h2"):
+        spread.arrivals()
+
+
+def test_durations_have_a_stated_limit(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("push", round_s=1)
+    spread = gossip.multicast()
+    for wait, name in (gossip.wait, "seconds"), (gossip.wait, "rounds"), (spread.wait, "timeout_s"):
+        for value in 1e308, 10**400, float("nan"):
+            with pytest.raises(UsageError, match=f"{name}=.*: must be at most 1,000,000,000$"):
+                wait(**{name: value})
+    for measure in gossip.core_load, gossip.measure_load:
+        for rounds in 1e-300, 1e308:
+            with pytest.raises(UsageError, match=r"must be between 0\.001 and 1,000,000$"):
+                measure(rounds)
