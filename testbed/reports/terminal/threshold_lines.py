@@ -26,7 +26,7 @@ from testbed.verdicts.verdict import ALPHA, INCONCLUSIVE, NOT_RUN, REFUTED
 
 MAX_LINES = 8
 """A threshold on more configurations lists only this many failures, and summarizes the rest."""
-_SLOW_TIMER = "a slow timer makes this load unreliable, as explained below"
+_SLOW_TIMER = "the runs do not cover the protocol's schedule, as explained below"
 
 
 class VerdictLine(NamedTuple):

@@ -6,13 +6,15 @@ from pathlib import Path
 
 import pytest
 
+from agents import registry
+from agents.runtime import endless
 from testbed import experiment
 from testbed.errors import Notice, UsageError
 from testbed.experiment import Experiment
 from testbed.progress import Progress
 from testbed.runner import simulation
 from testbed.runner.preflight import preflight_check
-from testbed.simulator.sandbox import watchdog
+from testbed.simulator.sandbox import payload_probe, watchdog
 from testbed.teaching.grading import assignment
 
 pytestmark = pytest.mark.long
@@ -59,6 +61,16 @@ def test_messages_that_multiply_are_not_blamed_on_a_loop(
     loaded = experiment.load("latency", protocols=[str(file)], settings=[f"nodes={nodes}"])
     with pytest.raises(UsageError, match=r"flood: .* the messages multiply, .* its first copy"):
         preflight_check(loaded.cells)
+
+
+def test_messages_that_multiply_end_a_trial_without_a_time_limit(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(endless, "MIN_EVENT_LIMIT", 5000)
+    (file := tmp_path / "flood.py").write_text(FLOOD)
+    plugin = registry.load(str(file))
+    with pytest.raises(watchdog.Storm, match="the messages multiply"):
+        payload_probe.hides_payloads(plugin, plugin.protocol.Options())
 
 
 @pytest.mark.thorough
