@@ -338,9 +338,9 @@ def _test_pairs(
     untested = estimates.Step(ALPHA, 1, False)
     tested = []
     for key, difference in differences.items():
-        row = _make_difference(*key, *sample_pairs[key], difference, steps.get(key, untested))
-        row = replace(row, **comparability[key])
-        tested.append(row if row.comparable else replace(row, ratio=math.nan))
+        found = _make_difference(*key, *sample_pairs[key], difference, steps.get(key, untested))
+        found = replace(found, **comparability[key])
+        tested.append(found if found.comparable else replace(found, ratio=math.nan))
     return tested
 
 
