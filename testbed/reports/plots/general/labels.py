@@ -116,6 +116,15 @@ def get_unit(name: str) -> str:
     return display(name).axis_unit or figures.make_figure(name).plural or declared_unit
 
 
+def is_shown_in_percent(name: str) -> bool:
+    """Returns whether a metric is a fraction that declares no other unit for its axis."""
+    shown = display(name)
+    return traits(name).is_share and (shown.axis_unit or shown.shown_as) in (
+        "",
+        metrics.load(name).UNIT,
+    )
+
+
 def is_level(cell: PlotCell) -> bool:
     """Returns whether a cell shows the load of all routers of one level together."""
     return cell.routers is not None and "router" not in cell.settings
@@ -126,7 +135,6 @@ def describe_metric(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str
     default_label = (
         name.replace("seconds_to", "time_to").replace("rounds_to", "time_to").replace("_", " ")
     )
-    is_share = traits(name).is_share and get_unit(name) == metrics.load(name).UNIT
     has_dead_hosts = any(figures.count_hosts("dead", cell.row) for cell in cells)
     label = display(name).words or default_label
     if has_dead_hosts:
@@ -148,7 +156,7 @@ def describe_metric(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str
         == 1
     ):
         label = f"time to reach {shares[0]} of the {'live hosts' if has_dead_hosts else 'hosts'}"
-    return label, "%" if is_share else get_unit(name)
+    return label, "%" if is_shown_in_percent(name) else get_unit(name)
 
 
 def describe_period(name: str, cells: Sequence[PlotCell]) -> str:

@@ -126,7 +126,7 @@ class PlotWithAxes(PlotData):
         marked = self.list_bound_limits(metric)
         for values in self.percentiles.values():
             marked += (value for (name, _), value in values.items() if name == metric)
-        scale = self._choose_scale(metric_points, unit == "%", marked)
+        scale = self._choose_scale(metric_points, labels.is_shown_in_percent(metric), marked)
         high = scale.high
         for line in self.claimed_growth:
             if line.metric == metric:

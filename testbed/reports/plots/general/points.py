@@ -52,7 +52,7 @@ class Point:
 
     @property
     def is_share(self) -> bool:
-        return labels.describe_metric(self.metric)[1] == "%" and 0 <= self.value <= 1
+        return labels.is_shown_in_percent(self.metric) and 0 <= self.value <= 1
 
     @property
     def omits_delay(self) -> bool:

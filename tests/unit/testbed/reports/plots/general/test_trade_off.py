@@ -7,7 +7,7 @@ import pytest
 from testbed.errors import UsageError
 from testbed.evaluation.rows import cell_summary
 from testbed.reports.plots import plotted_values
-from testbed.reports.plots.general import point_names
+from testbed.reports.plots.general import labels, point_names
 from testbed.reports.plots.standard import choice, overview
 from testbed.reports.plots.style import theme
 from testbed.reports.plots.view import View
@@ -179,6 +179,16 @@ def test_a_point_joins_the_time_of_rumors_and_the_load_of_saturated_runs(runs, x
         figure = overview.draw(tables, View(x=x, y=(y,)))
         (axes,) = figure.axes
         assert lines(axes, "curve") == [[*zip(means[x], means[y], strict=True)]]
-        labels = " ".join(f"{axes.get_xlabel()} {axes.get_ylabel()}".split())
-        assert "while all hosts gossip" in labels and "spreads" not in labels
+        words = " ".join(f"{axes.get_xlabel()} {axes.get_ylabel()}".split())
+        assert "while all hosts gossip" in words and "spreads" not in words
         assert "Not drawn" not in text_of(figure)
+
+
+def test_a_unit_that_is_spelled_as_a_percent_sign_does_not_scale_the_axis(runs, monkeypatch):
+    def read_ticks():
+        (axes,) = overview.draw([runs(*LOSSES)], View(x=LOAD, y=(TIME,))).axes
+        return axes.yaxis.get_major_formatter().format_ticks(axes.get_yticks())
+
+    ticks = read_ticks()
+    monkeypatch.setattr(labels, "get_unit", lambda name: "%")  # as a user's metric may declare
+    assert read_ticks() == ticks
