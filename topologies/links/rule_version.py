@@ -1,4 +1,4 @@
-"""The version of the rule by which several impairments of one link combine.
+"""The version of the rules by which settings, such as the impairments of a link, give a network.
 
 A manifest has the settings of a shipped topology, and not its network. So it also has this version,
 and the network of a stored run is built again by the rule under which it ran.
@@ -6,6 +6,7 @@ and the network of a stored run is built again by the rule under which it ran.
 1. A loss in `access` replaces `loss_ratio`.
 2. Both losses act. Any other loss of the same link still replaces `loss_ratio`.
 3. `loss_ratio` acts in addition to every other loss, also to that of weather.
+4. `weights` divides the hosts by largest remainders, and not by rounding a running sum.
 """
 
 from __future__ import annotations
@@ -14,7 +15,9 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-LATEST = 3
+ADDED_LOSS = 3
+LARGEST_REMAINDERS = 4
+LATEST = 4
 
 _version = ContextVar("impairment_rule", default=LATEST)
 _finds_hierarchy = ContextVar("finds_hierarchy", default=True)

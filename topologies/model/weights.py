@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from fnmatch import fnmatchcase
 from fractions import Fraction
@@ -11,6 +12,7 @@ from itertools import accumulate, pairwise
 from typing import Annotated
 
 from agents.options import suggest_names
+from topologies.links import rule_version
 from topologies.model.elements import Subnet
 from topologies.model.errors import GraphError
 from topologies.parameters.signature import OptionalDomain
@@ -29,11 +31,12 @@ def parse_weights(text: str, aliases: Mapping[str, str], noun: str) -> dict[str,
     """Returns the weight of each subnet or router (the `noun`) that `text` selects. `aliases` maps
     the name of each one to a second name. Raises GraphError."""
     weights: dict[str, float] = {}
+    named: dict[str, str] = {}  # the entries that have selected only one name, without a wildcard
     for part in filter(str.strip, re.split("[,;]", text)):
-        match = re.fullmatch(r"\s*(.+?)\s*=\s*(-?\d*\.?\d+)\s*", part)
-        if not match:
+        pattern, _, number = map(str.strip, part.rpartition("="))
+        if not (pattern and re.fullmatch(r"-?(\d+|\d*\.\d+)", number)):
             raise GraphError(f"weights: {part.strip()!r}: write {noun}=number, separated by commas")
-        pattern, weight = match[1], float(match[2])
+        weight = float(number)
         if not 0 <= weight < math.inf:
             raise GraphError(f"weights: {part.strip()!r}: use a positive number")
         chosen = [
@@ -43,14 +46,40 @@ def parse_weights(text: str, aliases: Mapping[str, str], noun: str) -> dict[str,
         ]
         if not chosen:
             raise GraphError(f"weights: no {noun} {pattern!r}; {suggest_names(pattern, aliases)}")
+        if name := next(filter(named.get, chosen), None):
+            raise GraphError(
+                f"weights: {named[name]!r} and {part.strip()!r} both set the {noun} {name}; keep "
+                "one, and put entries with a wildcard first"
+            )
+        if pattern in (chosen[0], aliases[chosen[0]]) and len(chosen) == 1:
+            named[chosen[0]] = part.strip()
         weights |= dict.fromkeys(chosen, weight)
     return weights
 
 
 def divide_in_proportion(hosts: int, weights: Sequence[float]) -> list[int]:
-    """Returns the number of hosts for each weight. The running sum of the weights is rounded, so
-    that few hosts are spread widely: with 4 equal weights, 2 hosts go to the first and the
-    third."""
+    """Returns the number of hosts for each weight, by the method of largest remainders. So a larger
+    weight never gets fewer hosts."""
+    if rule_version.get_current_version() < rule_version.LARGEST_REMAINDERS:
+        return _round_running_sum(hosts, weights)
+    total = sum(map(Fraction, weights))
+    quotas = [hosts * Fraction(weight) / total for weight in weights]
+    sizes = [*map(math.floor, quotas)]
+    by_remainder = defaultdict(list)
+    for index, quota in enumerate(quotas):
+        by_remainder[quota % 1].append(index)
+    left = hosts - sum(sizes)
+    for _, tied in sorted(by_remainder.items(), reverse=True):
+        taken = min(left, len(tied))
+        left -= taken
+        for index, extra in zip(tied, _round_running_sum(taken, [1] * len(tied)), strict=True):
+            sizes[index] += extra
+    return sizes
+
+
+def _round_running_sum(hosts: int, weights: Sequence[float]) -> list[int]:
+    """Divides the hosts so that few of them are spread widely: with 4 equal weights, 2 hosts go to
+    the first and the third."""
     sums = [*accumulate(map(Fraction, weights), initial=Fraction(0))]
     ends = [math.floor(hosts * each / sums[-1] + Fraction(1, 2)) for each in sums]
     return [stop - start for start, stop in pairwise(ends)]

@@ -282,10 +282,9 @@ class Conditions:
         different one from the same settings, or reject them."""
         if self.impairment_rule == rule_version.LATEST:
             return False
-        rows = [row for fault in self.faults for row in fault.profile or ()]
-        if self.loss_ratio and any("loss_ratio" in dict(row.fields) for row in rows):
+        if self.loss_ratio and self.replaces_loss(is_live=False):
             return True
-        if self.network or self._has_plain_links:
+        if self.network or (self._has_plain_links and not self.parameters.get("weights")):
             return False
         try:
             return self.graph != replace(self, impairment_rule=rule_version.LATEST).graph
@@ -474,7 +473,7 @@ class Conditions:
         by_weather = any("loss_ratio" in dict(row.fields) for row in rows)
         if is_live:
             return by_weather or any(fault.kind == "loss" for fault in self.faults)
-        return by_weather and self.impairment_rule != rule_version.LATEST
+        return by_weather and self.impairment_rule < rule_version.ADDED_LOSS
 
     @property
     def has_other_losses(self) -> bool:

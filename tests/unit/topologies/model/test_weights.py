@@ -22,6 +22,8 @@ def count_hosts(graph):
         ("hierarchy", 14, "*=2,s3=1", [4, 4, 2, 4]),
         ("fat_tree", 10, "edge2*=2", [1, 1, 2, 2, 1, 1, 1, 1]),
         ("ring", 8, "s3=3", [1, 1, 3, 1, 1, 1]),
+        ("hierarchy", 16, "s1=1,s2=9,s3=8,s4=7", [1, 6, 5, 4]),  # 0.64, 5.76, 5.12 and 4.48
+        ("hierarchy", 6, "*=3", [2, 1, 2, 1]),
         ("chain", 10, "s7=3", [1, 1, 1, 1, 1, 1, 3, 1]),
     ],
 )
@@ -38,6 +40,10 @@ def test_hosts_are_divided_in_proportion(name, hosts, weights, sizes):
         ("two_subnets", {"weights": "s1=-1"}, "'s1=-1': use a positive number"),
         ("two_subnets", {"weights": "s2=30"}, "leaves s1 without a host; use 31 or more"),
         ("two_subnets", {"weights": "s2=3", "hosts_per_subnet": 4}, "both place the hosts"),
+        ("two_subnets", {"weights": "s1=1,s1=3"}, "'s1=1' and 's1=3' both set the subnet s1"),
+        ("two_subnets", {"weights": "s1=1,r1=3"}, "both set the subnet s1"),
+        ("two_subnets", {"weights": "s2=3,*=2"}, "put entries with a wildcard first"),
+        pytest.param("two_subnets", {"weights": " " * 10**5 + "x"}, "subnet=number", id="spaces"),
         ("ring", {"weights": "s2=3", "hosts": 5}, "too few for the 6 subnets"),
     ],
 )

@@ -74,3 +74,15 @@ def test_an_old_run_with_lossy_weather_opens_and_is_not_pooled(tmp_path) -> None
     )
     cell = experiment.load(str(tmp_path / "x.toml")).manifest()["cells"][0]
     assert parse_conditions(cell | {"impairment_rule": 1}) != parse_conditions(cell)
+
+
+@pytest.mark.parametrize(
+    ("weights", "sizes", "pooled"),
+    [("s2=9,s3=8,s4=7", [1, 5, 6, 4], False), ("s2=5", [2, 10, 2, 2], True)],
+)
+def test_an_old_run_keeps_the_sizes_of_its_subnets(weights, sizes, pooled) -> None:
+    new = stored("topology=hierarchy", "nodes=16", f"weights={weights}")
+    old = new | {"impairment_rule": 3}
+    graph = networks.rebuild_graph(old)
+    assert [len(graph.span(subnet.name)) for subnet in graph.subnets] == sizes
+    assert (parse_conditions(old) == parse_conditions(new)) == pooled
