@@ -7,13 +7,12 @@ import re
 import sys
 import traceback
 from annotationlib import Format
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import wraps
-from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from traceback import FrameSummary
-from types import ModuleType, SimpleNamespace
+from types import ModuleType
 from typing import Any
 
 import topologies
@@ -22,13 +21,6 @@ from testbed.emulator import script_imports
 from testbed.errors import TestbedError, UsageError
 from topologies import catalog
 from topologies.model.errors import GraphError
-
-_PACKAGES = {
-    "testbed": b"testbed.emulator",
-    "topologies": b"topologies.graph",
-    "agents": b"agents.api",
-}
-"""Our packages, each with the module by which a file shows that it means ours."""
 
 _OUR_FOLDERS = (Path(__file__).parents[1], Path(topologies.__file__).parent)
 
@@ -83,6 +75,7 @@ def execute(path: Path, module: ModuleType, arguments: Sequence[str] = ()) -> di
     sys.argv = _Argv([str(path), *arguments])
     _make_workers_fork()
     script_imports.add_folder(path.resolve().parent)
+    script_imports.redirect_namesakes(path.resolve())
     sys.dont_write_bytecode = True  # bytecode hides an edit of the same size within one second
     code = compile(source, str(path), "exec", dont_inherit=True)
     return vars(run_as_module(module, code, str(path)))
@@ -114,34 +107,6 @@ def is_build(found: Any) -> bool:
 def read_signature(function: Callable[..., Any]) -> inspect.Signature:
     """Returns the signature of a user's function, whose annotations may have undefined names."""
     return inspect.signature(function, annotation_format=Format.FORWARDREF)
-
-
-@contextmanager
-def prefer_local_modules(path: Path) -> Iterator[None]:
-    """Lets modules beside the file, such as a `topologies.py`, win over our packages."""
-    source, own = path.read_bytes(), {}
-    for name, ours in _PACKAGES.items():
-        spec = PathFinder.find_spec(name, [str(path.resolve().parent)])
-        loaded = getattr(sys.modules.get(name), "__file__", "")
-        if spec and ours not in source and spec.origin not in (str(path.resolve()), loaded):
-            own[name] = spec
-
-    def find_spec(name: str, folders: Any = None, _target: Any = None) -> ModuleSpec | None:
-        inside = name.partition(".")[0] in own
-        return own.get(name) or PathFinder.find_spec(name, folders) if inside else None
-
-    def unload() -> dict[str, ModuleType]:
-        names = [name for name in [*sys.modules] if name.partition(".")[0] in own]
-        return {name: sys.modules.pop(name) for name in names}
-
-    finder, hidden = SimpleNamespace(find_spec=find_spec), unload()
-    sys.meta_path.insert(0, finder)
-    try:
-        yield
-    finally:
-        sys.meta_path.remove(finder)
-        unload()
-        sys.modules.update(hidden)
 
 
 _declarations: dict[frozenset[str], list[FrameSummary]] = {}

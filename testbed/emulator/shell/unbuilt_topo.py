@@ -51,7 +51,7 @@ def prepare() -> None:
 def _import_file(path: Path, arguments: list[str]) -> tuple[dict[str, Any], bool]:
     """Imports a file. Returns its global variables, and whether it has a main program."""
     module = ModuleType("topology_file")
-    with script_files.prefer_local_modules(path), suppress(_NeedsNetwork):
+    with suppress(_NeedsNetwork):
         script_files.execute(path, module, arguments)
         return vars(module), b"__main__" in path.read_bytes()
     return vars(module), True

@@ -86,7 +86,7 @@ def run(
         at_end.callback(_check_remaining_links)
         # Make an interface lose its carrier while the other end of its link is down.
         Cable.pass_carrier()
-        with at_end, script_files.prefer_local_modules(path):
+        with at_end:
             names = script_files.execute(path, ModuleType("__main__"), arguments)
             if not networks:
                 script_files.wait_for_workers()
