@@ -20,7 +20,7 @@ from topologies.parameters.signature import Parameter
 
 FOLDER = Path(__file__).parent
 
-PARTS = {"catalog", "file_reader_hook", "graph", "mn", "script"}
+PARTS = {"catalog", "file_reader_hook", "graph", "mn", "restart", "script"}
 """Files in this folder that are not topologies."""
 
 COMMON = ("hosts", "loss_ratio")

@@ -88,12 +88,10 @@ def _is_python_of_venv() -> bool:
 
 def _leave_old_python() -> NoReturn:
     """Starts a script again with the Python of .venv. Other programs, such as a notebook, would
-    lose their state, and a script that has read standard input would lose that input. They get the
-    command in an error."""
+    lose their state, so they get the command in an error."""
     from traceback import walk_stack
 
-    if os.name == "posix":  # elsewhere, there is no .venv/bin/python
-        from testbed.install import standard_input
+    from topologies.restart import restart_script
 
     import_module("agents.sudo_caches")  # root has just cached these modules in the user's clone
     problem = "is older than Python {}.{}".format(*_OLDEST_PYTHON)
@@ -109,12 +107,7 @@ def _leave_old_python() -> NoReturn:
     # The command does not find a script that has changed its working directory.
     if len(callers) != 1 or not os.path.isfile(sys.argv[0]):
         sys.exit(_format_remedy(problem))
-    if standard_input.was_read(callers[0]):
-        problem += f", and {sys.argv[0]} cannot be restarted because it has read standard input"
-        print(_format_remedy(problem, "move `import testbed` to the top, or run"), file=sys.stderr)
-        sys.exit(2)
-    sys.stdout.flush()
-    os.execv(command[0], command)
+    restart_script("testbed", command, f"{sys.executable} {problem}")
 
 
 def _make_venv_command() -> list[str]:
@@ -122,7 +115,7 @@ def _make_venv_command() -> list[str]:
     return [str(_VENV / "bin/python"), *arguments]
 
 
-def _format_remedy(problem: str, advice: str = "run") -> str:
+def _format_remedy(problem: str) -> str:
     sudo = ["sudo"] if "SUDO_UID" in os.environ else []
     command = shlex.join([*sudo, *_make_venv_command()])
-    return f"testbed: {sys.executable} {problem}; {advice}: {command}"
+    return f"testbed: {sys.executable} {problem}; run: {command}"

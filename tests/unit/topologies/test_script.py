@@ -1,7 +1,6 @@
 from __future__ import annotations
 
 import importlib.util
-import os
 import re
 import shutil
 import subprocess
@@ -56,7 +55,7 @@ def started(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[Any]:
     """What `ready` starts instead of itself; the script runs outside the environment `tmp_path`."""
     seen: list[Any] = []
     monkeypatch.setattr(script, "VENV", tmp_path)
-    monkeypatch.setattr(os, "execv", lambda *arguments: seen.append(arguments))
+    monkeypatch.setattr(script, "restart_script", lambda _, command, _why: seen.append(command))
     monkeypatch.setattr(sys, "argv", ["two_subnets.py", "--hosts", "4"])
     return seen
 
@@ -71,7 +70,7 @@ def python_in(folder: Path) -> Path:
 def test_the_script_starts_again_in_the_environment(started: list[Any], tmp_path: Path) -> None:
     python = python_in(tmp_path)
     script.ready("/somewhere/two_subnets.py")
-    assert started == [(python, [str(python), "/somewhere/two_subnets.py", "--hosts", "4"])]
+    assert started == [[str(python), "/somewhere/two_subnets.py", "--hosts", "4"]]
 
 
 def test_the_script_stays_where_it_is_inside_the_environment(

@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 import os
-import pty
 import shutil
 import subprocess
 import sys
-from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-
-from tests.tiers import further
 
 ROOT = Path(__file__).parents[4]
 VERSION = "python{}.{}".format(*sys.version_info)
@@ -22,10 +18,11 @@ AS_TESTBED = "exec('import numpy', {'__name__': 'testbed.analysis'})"
 def run(clone: Path, script: str, system: str, version: str = VERSION) -> str:
     """Runs a script with the libraries `system`. Each library prints where it comes from."""
     (clone / "testbed/install").mkdir(parents=True)
-    for name in "commit.py", "clone_libraries.py", "standard_input.py":
+    for name in "commit.py", "clone_libraries.py":
         shutil.copy(ROOT / "testbed/install" / name, clone / "testbed/install")
-    (clone / "agents").mkdir()
-    shutil.copy(ROOT / "agents/sudo_caches.py", clone / "agents")
+    for name in "agents/sudo_caches.py", "topologies/restart.py":
+        (clone / name).parent.mkdir()
+        shutil.copy(ROOT / name, clone / name)
     start = "from testbed.install import clone_libraries\nclone_libraries.install()"
     (clone / "testbed/__init__.py").write_text(start)
     places = {
@@ -110,82 +107,34 @@ def test_an_old_python_hands_only_a_script_to_that_of_the_clone(script, has_venv
 OLD_SCRIPT = "import sys\nsys.version_info = (3, 11, 2)\nimport testbed"
 
 
-@pytest.fixture(scope="module")
-def clone_that_echoes(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A clone whose .venv has a Python that only prints the first line of its input."""
-    clone = tmp_path_factory.mktemp("clone")
+def run_above_import(clone: Path, lines: str) -> subprocess.CompletedProcess[str]:
+    """Runs `lines` and then `import testbed` on an old Python. The Python of .venv only prints the
+    first line of its input, and the variable SEED."""
     run(clone, "", "")
     python = clone / ".venv/bin/python"
     python.parent.mkdir()
-    python.write_text('#!/bin/sh\nread line; echo "restarted with <$line>" >&2')
+    python.write_text('#!/bin/sh\nread line; echo "restarted with $line and $SEED" >&2')
     python.chmod(0o755)
-    return clone
+    (clone / "mine.py").write_text(f"import os\n{lines}\n{OLD_SCRIPT}")
+    command = [sys.executable, "-S", "mine.py"]
+    return subprocess.run(
+        command, cwd=clone, env={"SEED": "7"}, input="42\n", capture_output=True, text=True
+    )
 
 
-def run_above_import(clone: Path, lines: str, source: str) -> subprocess.CompletedProcess[str]:
-    """Runs `lines` and then `import testbed` on an old Python, with the input from `source`."""
-    (clone / "mine.py").write_text(f"import os, sys\n{lines}\n{OLD_SCRIPT}")
-    (clone / "input").write_text("first\n42\n")
-    with ExitStack() as stack:
-        if source == "terminal":
-            writer, reader = pty.openpty()
-        elif source == "rest of a file":  # as in a shell's `while read` loop
-            writer, reader = os.open(os.devnull, os.O_WRONLY), os.open(clone / "input", os.O_RDONLY)
-            os.read(reader, len("first\n"))
-        else:
-            reader, writer = os.pipe()
-        stack.callback(os.close, reader)
-        typing = stack.enter_context(open(writer, "wb", buffering=0))
-        typing.write(b"" if source == "empty pipe" else b"42\n43\n")
-        if source in ("pipe", "empty pipe"):
-            typing.close()
-        return subprocess.run(
-            [sys.executable, "-S", "mine.py"],
-            cwd=clone,
-            env={},
-            stdin=reader,
-            stdout=reader if source == "terminal" else subprocess.DEVNULL,
-            stderr=reader if source == "terminal" and "input()" in lines else subprocess.PIPE,
-            text=True,
-            timeout=30,
-        )
-
-
-@pytest.mark.parametrize(
-    ("lines", "source"),
-    [
-        ("sys.stdin.readline()", "open pipe"),
-        ("sys.stdin.buffer.readline()", "open pipe"),
-        ("def load(): return sys.stdin.read()\nload()", "pipe"),
-        ("open(0).read()", "rest of a file"),
-        ("input()", "terminal"),
-        further("input()", "pipe"),
-        further("import fileinput\nlist(fileinput.input())", "pipe"),
-        further("from sys import stdin\nwith stdin: stdin.read()", "pipe"),
-        further("os.read(0, 100)", "pipe"),
-        further("open('/dev/stdin').read()", "pipe"),
-    ],
-)
-def test_a_script_that_has_read_its_input_is_not_restarted(clone_that_echoes, lines, source):
-    done = run_above_import(clone_that_echoes, lines, source)
+def test_a_script_that_has_changed_a_file_is_not_restarted(tmp_path: Path) -> None:
+    (tmp_path / "log").write_text("results")
+    done = run_above_import(tmp_path, "os.replace('log', 'log.old')")
     assert done.returncode == 2
-    remedy = f"to the top, or run: {clone_that_echoes}/.venv/bin/python -S mine.py\n"
-    assert done.stderr is None or done.stderr.endswith(remedy)
+    assert done.stderr.endswith(
+        "line 2 has already run; check its effects, and then move it below line 5, or run: "
+        f"{tmp_path}/.venv/bin/python -S mine.py\n"
+    )
 
 
-@pytest.mark.parametrize(
-    ("lines", "source", "line"),
-    [
-        ("if sys.argv[1:]: sys.stdin.read()", "pipe", "42"),
-        ("def ask(): return input()", "empty pipe", ""),
-        ("interactive = sys.stdin.isatty()\nsys.stdin.reconfigure()", "empty pipe", ""),
-        ("open('input').read()", "rest of a file", "42"),
-        ("answer = sys.argv[0] or input('Name?')", "terminal", "42"),
-    ],
-)
-def test_a_script_that_only_mentions_its_input_keeps_it(clone_that_echoes, lines, source, line):
-    done = run_above_import(clone_that_echoes, lines, source)
-    assert done.stderr == f"restarted with <{line}>\n"
+def test_a_restarted_script_gets_its_input_and_its_first_environment(tmp_path: Path) -> None:
+    done = run_above_import(tmp_path, "seed = os.environ.pop('SEED')")
+    assert done.stderr == "restarted with 42 and 7\n"
 
 
 def test_an_old_python_in_a_damaged_venv_is_started_only_once(tmp_path: Path) -> None:
