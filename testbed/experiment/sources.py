@@ -23,11 +23,10 @@ from agents import opened_files
 from agents.neighbour_modules import strip_packages
 from testbed.errors import Notice, UsageError
 from testbed.experiment import experiment_file, setting_values
-from testbed.experiment.files import listings, text, user_modules
+from testbed.experiment.files import credentials, listings, text, user_modules
 from testbed.experiment.files.private_files import (
     HIDDEN,
     OUTSIDE,
-    URL_PASSWORD,
     explain_private,
     find_environment,
     is_user_file,
@@ -383,9 +382,9 @@ def check_no_passwords(texts: Mapping[str, str]) -> None:
     """Raises `UsageError` if an input that every result stores has a URL with a password. The keys
     name the inputs."""
     for name, content in texts.items():
-        if url := URL_PASSWORD.search(content):
+        if url := credentials.quote_url_credential(content):
             raise UsageError(
-                f"{name}: the URL {url[1]}***@ has a password, which the result would store; "
+                f"{name}: the URL {url} has a password or key, which the result would store; "
                 "read it from an environment variable, or from a file such as credentials.json"
             )
 

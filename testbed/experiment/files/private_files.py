@@ -11,77 +11,28 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
+from testbed.experiment.files import credentials
+
 HIDDEN, OUTSIDE = "hidden", "outside your folder"
 UNREADABLE = "others may not read it"
 SECRET = "a key or credentials"
-
-URL_PASSWORD = re.compile(r"""(://[\w.%+@-]*:)(?![$*<{]|%[s(])[^\s/@"'{]+(?=@)""")
-"""As in RFC 3986, but not a placeholder. The group is what precedes the password."""
 
 STAMP = "modified "
 """Begins what a manifest has in place of a private file's hash."""
 
 _SECRET_NAME = re.compile(
     r"(^|[-_.])(credentials?|secrets?|passw(or)?ds?|kubeconfig|(api|auth|access)[-_]?(key|token)s?)"
-    r"(\.\w+)?$|(^|[-_.])token(\.json|\.txt)?$|.\.(key|env|p12|pfx|jks|keystore|kdbx|ppk)$",
+    r"[-_\d]*(\.\w+)?$|(^|[-_.])token(\.json|\.txt)?$"
+    r"|.\.(key|env|p12|pfx|jks|keystore|kdbx|ppk)$",
     re.IGNORECASE,
 )
 """Only the end of a name counts, so that `secret_sharing.py` and `token_ring.csv` are copied."""
 
-_PRIVATE_KEY = re.compile(
-    rb"-----BEGIN [A-Z ]*PRIVATE KEY[A-Z ]*-----(\s|\\[rn])+([\w+/]{20}|[\w-]+: )"
-)
-"""PEM (RFC 7468), also inside a JSON string. Code that only parses keys has no data after it."""
-
-_ISSUED_TOKEN = re.compile(
-    rb"""
-    \b(xox[abpr]- | gh[opsu]_ | github_pat_ | glpat- | sk-(proj|ant)- | sk_live_)[\w-]{20}
-    | \b(sk-|hf_)[A-Za-z0-9]{30} | \bAKIA[A-Z0-9]{16}\b
-    | \bBearer[ ](?=[\w.+/-]*\d)[\w.+/-]{20}
-    | (hooks\.slack\.com/services | discord\.com/api/webhooks)/[\w/-]{20}
-    """,
-    re.VERBOSE,
-)
-"""Tokens that their form reveals under any name: those with the prefix of Slack, GitHub, GitLab,
-OpenAI, Anthropic, Stripe, Hugging Face or AWS, those in an HTTP header, and webhooks."""
-
-_NAME = rb"""
-    (passw(or)?d | passphrase | secret | (api|auth|access|refresh|secret|private)[-_]?(key|token))
-"""
-_ASSIGNMENT = _NAME + rb"""["']?[ \t]*[:=][ \t]*"""
-_SECRET_LITERAL = re.compile(
-    rb"""
-    (   %b ["']?\]?[ \t]* (:[\w |\[\]]{1,40}= | [:=])  # also an item, or with a type
-      | (get|getenv|setdefault)\(["']\w{0,40} %b ["'],  # a default value
-    )   [ \t]*b?["'](?!\$?\{)[^\s"'),]
-    | =[\w.-]{1,80}[ ;&]password=\w  # in a connection string
-    | token ["']?\]?[ \t]* (:[\w |\[\]]{1,40}= | [:=,]) [ \t]*b?["']  # not a word, nor a number
-      (?=[\w.:+/=-]*\d) (?=[\w.:+/=-]*[a-z]) [\w.:+/=-]{20}
-    """
-    % (_NAME, _NAME),
-    re.IGNORECASE | re.VERBOSE,
-)
-"""Code has such names for ordinary variables too, so only a string counts there."""
-_SECRET_SETTING = re.compile(
-    _ASSIGNMENT
-    + rb"""
-    (["'](?!\$\{)[^\s"'] | (?!null|true|false)\w)  # not empty, and not a placeholder
-    | token["']?[ \t]*[:=][ \t]*["']?[a-z][\w.-]{19}  # the tokens of a ring are numbers, or short
-    """,
-    re.IGNORECASE | re.VERBOSE,
-)
-_COMMENT = re.compile(rb"(^|\s)#.*")
 _SETTINGS_SUFFIXES = (
-    ".json",
-    ".yaml",
-    ".yml",
-    ".toml",
-    ".ini",
-    ".cfg",
-    ".conf",
-    ".properties",
-    ".txt",
+    *(".json", ".yaml", ".yml", ".toml", ".ini", ".cfg", ".conf", ".properties", ".txt"),
+    *(".sh", ".bash", ""),
 )
+"""In these files, a text needs no quotes."""
 
 _EXAMINED_BYTES = 65_536
 """Files of keys and settings are smaller, and data files need not be read completely."""
@@ -114,14 +65,9 @@ def is_secret(file: Path) -> bool:
     """Returns whether a file's own name or its content suggests a key or credentials."""
     with file.open("rb") as stream:
         start = stream.read(_EXAMINED_BYTES)
-    pattern = _SECRET_SETTING if file.suffix.lower() in _SETTINGS_SUFFIXES else _SECRET_LITERAL
-    return bool(
-        _SECRET_NAME.search(file.name)
-        or pattern.search(_COMMENT.sub(b"", start))
-        or _PRIVATE_KEY.search(start)
-        or _ISSUED_TOKEN.search(start)
-        or URL_PASSWORD.search(os.fsdecode(start))
-    )
+    needs_quotes = file.suffix.lower() not in _SETTINGS_SUFFIXES or b"\0" in start
+    has_secret = credentials.has_credential(os.fsdecode(start), needs_quotes=needs_quotes)
+    return has_secret or bool(_SECRET_NAME.search(file.name))
 
 
 def stamp_file(file: Path) -> str:
@@ -133,8 +79,10 @@ def stamp_file(file: Path) -> str:
 
 
 def hide_passwords(command: str) -> str:
-    """Returns a command with asterisks for the passwords of its URLs."""
-    return URL_PASSWORD.sub(r"\1***", command)
+    """Returns a command with asterisks for the passwords and keys in its URLs."""
+    for start, end in sorted(credentials.find_url_credentials(command), reverse=True):
+        command = f"{command[:start]}***{command[end:]}"
+    return command
 
 
 def is_user_file(file: Path) -> bool:

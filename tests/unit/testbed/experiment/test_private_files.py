@@ -44,6 +44,11 @@ SECRETS = {
     "bot.json": json.dumps({"token": "made-up-" * 4}),
     "DB.INI": "passwd = made up",
     "settings.txt": "api_key = made-up",
+    "mailer.py": 'SMTP_PASS = "made-up"',
+    "digits.json": '{"token": "0123456789abcdef0123456789abcdef"}',
+    "second.py": 'API_KEY_2 = "made-up"',
+    "setup.fish": "export DB_PASSWORD=made-up",
+    "feed.py": 'URL = "https://maps.invalid/v1?size=3&api_key=made-up"',
 }
 ORDINARY = {
     "links.csv": "http://db.invalid:80/a@b, ssh://ann@db.invalid, amqp://ann:${PW}@db.invalid",
@@ -131,3 +136,11 @@ def test_a_password_in_an_input_that_is_always_stored_is_rejected(study, code, s
     Path("mine.py").write_text(Path("mine.py").read_text() + code)
     with pytest.raises(UsageError, match=r"^(mine.py|db): the URL ://ann:\*\*\*@ has a password"):
         experiment.load("latency", protocols=["./mine.py"], settings=["nodes=4", *settings])
+
+
+def test_a_key_in_a_url_is_hidden_in_a_command_and_rejected_in_a_setting(study, monkeypatch):
+    url = "https://maps.invalid/v1?api_key=made-up&size=3"
+    monkeypatch.setattr(sys, "argv", ["study.py", url])
+    assert "?api_key=***&size=3" in provenance.describe_environment()["command"]
+    with pytest.raises(UsageError, match=r"api_key=\*\*\* has a password or key"):
+        experiment.load("latency", protocols=["./mine.py"], settings=["nodes=4", f"db={url}"])

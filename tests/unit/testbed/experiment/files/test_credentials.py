@@ -1,0 +1,26 @@
+"""Which texts have a credential. All are made up."""
+
+from pathlib import Path
+
+import pytest
+
+from testbed.experiment.files.private_files import is_secret
+
+HARMLESS = {
+    "phases.py": 'FIRST_PASS = "push"\nBYPASS = "pull"\nFORWARD_PASS = "flood"',
+    "cache.json": '{"cache_key": "push_n64_seed1", "max_tokens": 4096, "token_ring": "a-b-c"}',
+    "run.sh": "export DB_PASSWORD=$1\nexport PASSWORD_FILE=db.txt\nexport TOKEN_HOLDER=h12",
+    "maps.py": 'URL = f"https://maps.invalid/v1?key={KEY}&sort_key=name&page_token=2"',
+    "policy.yaml": "password_min_chars: 12\nsecret_sharing: shamir\npublic_key: 0123456789abcdef00",
+}
+HARMFUL = {
+    "mail.js": 'const smtpPassProd = "made-up";',
+    "options.py": 'parser.add_argument("--db-password", default="made-up")',
+    "site.xml": "<server><password>made-up</password></server>",
+}
+
+
+@pytest.mark.parametrize("name", HARMLESS | HARMFUL)
+def test_the_words_of_a_name_and_its_value_decide(name: str, tmp_path: Path) -> None:
+    (tmp_path / name).write_text((HARMLESS | HARMFUL)[name])
+    assert is_secret(tmp_path / name) == (name in HARMFUL)
