@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
 from topologies.formats.units import MS
@@ -32,6 +32,15 @@ _NUMBERED_END = re.compile(
 )
 """Other numbered columns, such as `port1` or `rtt1`, are properties of a link."""
 _FILLERS = ("one", "way", "round", "trip", "time", "in", "link")
+_NEUTRAL = re.compile(
+    r"link|edge|path|net|network|wan|fib(er|re)|cable|one|way|oneway|end|to|e2e|packets?|pkts?"
+    r"|frame|ip|udp|avg|average|mean|median|typical|measured|observed|estimated|est|expected"
+    r"|approx|approximate|configured|nominal|base|total|value"
+)
+_OF_TIMES = re.compile(
+    r"latency|delay|rtt|roundtrip|ping|icmp|tcp|prop|propagation|p\d+|(min|max)(imum)?"
+    r"|(latencie|delay|rtt|time)s"
+)
 _AXIS = re.compile(r"(?i)(\u2193|\brows?\b)|\u2192|\bcol(umn)?s?\b")
 _REMARK = re.compile(r"(^|_)(note|comment|remark|description)s?(_|$)")
 _NUMBER = re.compile(r"(?i)\d[\d.]*(e[-+]?\d+)?\s*(%|\w?s|\w?sec\w*|\w?i?b(it|ps)?(/s)?)?")
@@ -62,6 +71,20 @@ def is_number(cell: str) -> bool:
 
 def is_empty(cell: str) -> bool:
     return not cell[:1].isdigit() and normalize_cell(cell) in _EMPTY
+
+
+def drop_neutral_words(words: Iterable[str]) -> list[str]:
+    """Returns the words of a heading without qualifiers that leave its quantity as it is, such as
+    "measured"."""
+    return [word for word in words if not _NEUTRAL.fullmatch(word)]
+
+
+def find_time_qualifiers(heading: str) -> list[str]:
+    """Returns the words that may make a normalized heading mean another time than the delay or
+    round-trip time, such as "queue" or "half"."""
+    words = heading.replace("per_link", "link").split("_")
+    words = drop_neutral_words(word for word in words if word not in (*MS, *_FILLERS))
+    return [word for word in words if not _OF_TIMES.fullmatch(word)]
 
 
 def has_time(header: Sequence[str]) -> bool:
@@ -125,6 +148,8 @@ def _rank_time_heading(heading: str) -> int | None:
     minimum. Returns None if it names no time."""
     if not heading or is_remark(heading) or _NO_TIME.search(heading):
         return None
+    if _TIME.search(heading) and find_time_qualifiers(heading):
+        return len(_STATISTICS) + 2
     words = [word for word in heading.split("_") if word not in MS]
     for rank, statistic in enumerate(_STATISTICS, 1):
         others = [word for word in words if not re.fullmatch(statistic, word)]

@@ -24,6 +24,7 @@ from topologies.formats.link_attributes import (
     check_unread,
     find_columns,
     is_attenuation,
+    is_nonzero,
     make_time_column,
     parse_heading,
     parse_link,
@@ -55,10 +56,12 @@ def read_pair_list(
     columns = _find_columns_except_delay(headings, others, rows)
     has_regions = False
     if time is not None:
+        if column_headings.find_time_qualifiers(time):
+            raise GraphError(f"cannot tell what the column {time} means; remove it, or {_CHOICE}")
         kind = _classify_times(time, title, columns, pairs, notes)
         has_regions = kind != "delay"
-        if has_regions:  # the jitter of a ping is not that of one direction
-            columns = {k: v for k, v in columns.items() if v.field in ("loss_ratio", "rate_mbit")}
+        if has_regions:
+            columns = _keep_columns_of_regions(columns, headings, rows)
         unit = column_headings.find_time_unit(time, title)
         columns[headings[header.index(time)]] = make_time_column(kind, unit)
     if not columns and (unknown := [name for name in others.values() if _TIMELIKE.search(name)]):
@@ -67,13 +70,37 @@ def read_pair_list(
         )
     if not columns:
         _check_has_header(headings, ends, pairs, rows)
-    _check_ignored_columns(headings, others, columns, rows, notes)
+    _check_ignored_columns(headings, others, columns, rows, notes, has_regions=has_regions)
     for _, _, pair in pairs.edges(data=True):
         pair["links"] = []
         for line, cells in pair["rows"]:
             with prefix_errors(f"line {line}"):
                 pair["links"].append(parse_link(dict(zip(headings, cells, strict=False)), columns))
-    return _join_regions(pairs, notes) if has_regions else _join_routers(pairs, notes)
+    if not has_regions:
+        return _join_routers(pairs, notes)
+    graph = _join_regions(pairs, notes)
+    has_loss = any(loss_ratio for *_, loss_ratio in graph.edges.data("loss_ratio"))
+    if has_loss and not any(column.is_round_trip for column in columns.values()):
+        notes.append("each loss is interpreted as that of one direction, and not of a round trip")
+    return graph
+
+
+def _keep_columns_of_regions(
+    columns: Mapping[str, Column], headings: list[str], rows: list[list[str]]
+) -> dict[str, Column]:
+    """Returns the columns of loss and rate, and rejects other impairments. The jitter of a ping is
+    ignored, because it is not that of one direction."""
+    kept = {}
+    for heading, column in columns.items():
+        is_set = any(is_nonzero(cells[headings.index(heading)]) for cells in rows)
+        if column.field in ("loss_ratio", "rate_mbit"):
+            kept[heading] = column
+        elif is_set and not column.field.startswith(("jitter", "length")):
+            raise GraphError(
+                f"paths between regions cannot have {heading}; remove that column, or list links "
+                "between routers, with delay_ms"
+            )
+    return kept
 
 
 def _find_columns_except_delay(
@@ -98,12 +125,16 @@ def _check_ignored_columns(
     columns: Mapping[str, Column],
     rows: list[list[str]],
     notes: list[str],
+    *,
+    has_regions: bool,
 ) -> None:
     """Adds a note on the headings in `others` that are not among the recognized `columns`, or
     rejects one that seems to hold an impairment."""
     values = [pair for cells in rows for pair in zip(headings, cells, strict=False)]
     filled = {heading for heading, cell in values if not column_headings.is_empty(cell)}
     given = {column.field for heading, column in columns.items() if heading in filled}
+    if has_regions:
+        given.add("jitter_ms")
     skipped = others.keys() - columns
     check_unread((pair for pair in values if pair[0] in skipped), given)
     if unread := [name for heading, name in others.items() if heading not in columns]:
@@ -246,8 +277,6 @@ def _join_regions(pairs: nx.DiGraph, notes: list[str]) -> Regions:
         notes.append(
             f"the median is used for pairs that are listed more than once: {join_few(repeated)}"
         )
-    if any(loss_ratio for *_, loss_ratio in graph.edges.data("loss_ratio")):
-        notes.append("each loss is interpreted as that of one direction, and not of a round trip")
     return graph
 
 

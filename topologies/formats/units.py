@@ -1,4 +1,4 @@
-"""The units of time and data that users may write in files, claims and metrics.
+"""The units of time, data and length that users may write in files, claims and metrics.
 
 The sizes are fractions, so that 700 ms is exactly 0.7 s.
 """
@@ -40,6 +40,16 @@ MBIT = {
     for unit in ("bit", "bits", "bit/s", "bps")
 }
 """The Mbit/s in each unit of rate, in lower case."""
+KM = {
+    name: km
+    for km, names in (
+        (1.0, "km kms kilometer kilometers kilometre kilometres"),
+        (1.609344, "mi mile miles"),
+        (0.001, "m meter meters metre metres"),
+    )
+    for name in names.split()
+}
+"""The kilometres in each unit of length."""
 
 
 def is_known(unit: str) -> bool:

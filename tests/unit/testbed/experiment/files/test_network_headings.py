@@ -27,8 +27,10 @@ pytestmark = pytest.mark.long
         ("packet_drop_percent", 50, "loss_ratio", 0.5),
         ("dropProbability", 0.1, "loss_ratio", 0.1),
         ("lost_packets_pct", 2, "loss_ratio", 0.02),
-        ("class_a_loss_percent", 2, "loss_ratio", 0.02),
-        ("sd_wan_loss_percent", 2, "loss_ratio", 0.02),
+        ("round_trip_loss_percent", 36, "loss_ratio", 0.2),  # 0.8 * 0.8 arrive
+        ("two_way_packet_loss", "36%", "loss_ratio", 0.2),
+        ("distance_miles", 2500, "delay_ms", 20.117),  # 4,023.36 km
+        ("reorder_percent", 2, "reorder_ratio", 0.02),
         ("percent_loss", 2, "loss_ratio", 0.02),
         ("link_latency_ms", 25, "delay_ms", 25),
         ("ms_delay", 25, "delay_ms", 25),
@@ -70,6 +72,11 @@ def test_a_unit_may_stand_before_a_heading(read):
         ("dropped", 0.1, "loss", "loss_ratio"),
         ("rx_dropped_pct", 5, "loss", "loss_percent"),
         ("loss_at_night", "5%", "loss", "loss_ratio"),
+        ("class_a_loss_percent", 2, "loss", "loss_percent"),
+        ("sd_wan_loss_percent", 2, "loss", "loss_percent"),
+        ("bandwidth_up", "1 Gbps", "rate", "rate_mbit"),
+        ("length_nmi", 900, "length", "length_km"),
+        ("bit_error_rate", 0.01, "corruption", "corrupt_ratio"),
         ("lat_ms", 5, "delay", "delay_ms"),
         ("throughput_mbps", 40, "rate", "rate_mbit"),
         ("max_speed", "1 Gbps", "rate", "rate_mbit"),
@@ -171,3 +178,30 @@ def test_the_ends_of_a_link_in_json_have_the_names_of_columns(read, a, b):
     data = {"directed": True, "nodes": [{"id": "x"}, {"id": "y"}], "links": links}
     graph, _ = read("json", json.dumps(data))
     assert [between(graph, *ends) for ends in ("xy", "yx")] == [(5, 0), (9, 0)]
+
+
+@pytest.mark.parametrize(
+    ("headings", "cells", "expected"),
+    [
+        ("Cable length (mi),Avg packet loss (%)", "100,2", (0.805, 0.02)),
+        ("delay_ms,distance_miles,round_trips_measured", "7,2500,30", (7, 0)),
+        ("Measured one-way delay (ms),uplink_owner", "7,ISP", (7, 0)),
+        ("delay_ms,loss_percent,duplicate_of,buffer_zone_m", "7,1,12,50", (7, 0.01)),
+        ("Approx. link delay [ms],Loss rate per link (%)", "7,5", (7, 0.05)),
+    ],
+)
+def test_a_harmless_qualifier_is_read_or_ignored(read, headings, cells, expected):
+    assert between(read("csv", f"from,to,{headings}\na,b,{cells}")[0], "a", "b") == expected
+
+
+@pytest.mark.parametrize(
+    ("headings", "cells", "named"),
+    [
+        ("two_way_delay_ms", "40", "two_way_delay_ms"),
+        ("delay_ms,loss_percent_per_1000km", "7,1", "loss_percent_per_1000km"),
+        ("delay_ms,rate_mbit,egress_queue_pkts", "7,10,50", "egress_queue_pkts"),
+    ],
+)
+def test_an_unknown_qualifier_is_rejected(read, headings, cells, named):
+    with pytest.raises(GraphError, match=f"{named}.* rename it to"):
+        read("csv", f"from,to,{headings}\na,b,{cells}")
