@@ -4,12 +4,17 @@ As at the core, a packet counts where it leaves the group.
 """
 
 from collections.abc import Callable, Mapping, Sequence, Set
+from contextlib import suppress
 from dataclasses import replace
 
 import numpy as np
+import pandas as pd
 
+from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.load.loads import CellLoad, Floats, read_cell_loads
 from testbed.records.tables import RunTables
+from topologies.graph import Graph, GraphError
+from topologies.model import link_levels
 
 MEASURES: Mapping[str, Callable[[CellLoad], Floats]] = {
     "router_packets_per_round": lambda load: load.per_round("packets"),
@@ -17,6 +22,30 @@ MEASURES: Mapping[str, Callable[[CellLoad], Floats]] = {
     "router_packets_per_multicast": lambda load: load.per_multicast("packets"),
 }
 """By metric, a number for each measurement and place."""
+
+
+def find_levels(tables: RunTables, loads: pd.DataFrame) -> pd.Series[int]:
+    """Returns the level of each row's router or link, as the settings `level1`, `level2`, ... count
+    it. It is missing without a core, and for a link that belongs to no level."""
+    ends = ["router", "router"] if "router" in loads else ["source", "target"]
+    levels = {}
+    for cell in loads["cell"].unique():
+        with suppress(GraphError):  # the cell's topology is not installed on this machine
+            graph = cell_conditions.read_conditions(tables)[cell].graph
+            levels |= {(cell, *place): level for place, level in _map_levels(graph).items()}
+    places = loads[["cell", *ends]].itertuples(index=False, name=None)
+    return pd.Series([levels.get(place) for place in places], loads.index, "Int64")
+
+
+def _map_levels(graph: Graph) -> dict[tuple[str, str], int]:
+    """Returns the level of each link (sender, receiver) and router (name, name)."""
+    levels = {}
+    for level, routers in enumerate(link_levels.group_routers_by_level(graph)):
+        levels |= {(router, router): level for router in routers}
+    for level, names in link_levels.group_links_by_level(graph).items():
+        for link in map(graph.link_named, names):
+            levels[link.upper, link.lower] = levels[link.lower, link.upper] = level
+    return levels
 
 
 def count_returns_by_cell(tables: RunTables) -> dict[int, CellLoad]:
