@@ -7,7 +7,7 @@ file.
     event      peer        value               round           other fields
     start      -           lateness, ns        lives before    of the run, at this node
     multicast  -           -                   own round k     origin sequence; of a source
-    tick       -           lateness, ns        own round k     -
+    tick       -           lateness, ns        own round k     sequence: pending timers
     send       receiver    -                   own round k     type hop origin sequence bytes
     receive    sender      receive lag, ns     sender's round  type hop origin sequence bytes
     duplicate  as `receive`, of a multicast that was delivered here before
@@ -16,7 +16,7 @@ file.
     drop       peer or -1  errno (send_error)  -               reason; if known: run type bytes
     note       -           the protocol's      -               `name` fills sequence..round
     error      -           -                   own round k     an exception ended the run here
-    stop       -           -                   own round k     the runner ended the run here
+    stop       -           -                   own round k     as `tick`; the run ended here
     exit       -           datagrams read      -               sequence: read too late to be used;
                                                                round: socket overflows
 

@@ -43,6 +43,7 @@ def make_run_table(
     if not (is_simulated or is_preliminary):
         endless_cells = endless_load.find_endless_cells(replicates, events)
     unsent_reasons = unsent_deliveries.find_void_reasons(events)
+    timer_hosts = {} if is_simulated else _find_hosts_with_timers(events)
     rows = []
     for run in replicates:
         reasons = [*run.reasons]
@@ -50,7 +51,10 @@ def make_run_table(
             reasons.insert(0, endless_load.REASON)  # first, because it causes the others
         if run.order.run in unsent_reasons and (is_simulated or not _has_kill_fault(run)):
             reasons.append(unsent_reasons[run.order.run])
-        rows.append(replace(run, reasons=reasons).row())
+        pending = run.pending
+        if timer_hosts.get(run.order.run, set()) - run.faulty:
+            pending = pending or "events"
+        rows.append(replace(run, reasons=reasons, pending=pending).row())
     runs = pd.DataFrame(rows)
     if is_simulated:
         # `LATENESS_CHECKS` names the columns that measure lateness, which is 0 in a simulation.
@@ -61,6 +65,24 @@ def make_run_table(
         events, runs, fault_windows or {}, unplugged_nodes or {}
     )
     return health.void_runs(runs, events_to_check)
+
+
+def _find_hosts_with_timers(events: pd.DataFrame) -> dict[int, set[int]]:
+    """Returns, by run, the hosts at which a timer was pending when they last recorded that.
+
+    An agent records the number of its timers, as `sequence`, in each round and at the end of the
+    run. A script may save a run before that end.
+    """
+    has_count = events["event"].isin(["tick", "stop"])
+    if not events["sequence"][has_count].any():
+        return {}
+    counts = events.loc[has_count, ["run", "host", "time_ns", "sequence"]]
+    counts = counts.sort_values("time_ns", kind="stable")
+    last = counts.drop_duplicates(["run", "host"], keep="last")
+    hosts: dict[int, set[int]] = {}
+    for run, host in last.loc[last["sequence"] > 0, ["run", "host"]].to_numpy().tolist():
+        hosts.setdefault(run, set()).add(host)
+    return hosts
 
 
 def _has_kill_fault(run: Replicate) -> bool:

@@ -57,7 +57,9 @@ def _list_record_tables(tables: RunTables, run_on_hosts: pd.Series[int]) -> Iter
         table = table[table["run"].isin(numbers.index)]
         return table.assign(run=table["run"].map(numbers))
 
-    yield renumber(tables.events.loc[tables.events["event"].isin(_EVENTS), [*COLUMNS["events"]]])
+    events = tables.events.loc[tables.events["event"].isin(_EVENTS), [*COLUMNS["events"]]]
+    # Only emulated agents count their pending timers in the `sequence` of a tick.
+    yield renumber(events.assign(sequence=events["sequence"].mask(events["event"] == "tick", 0)))
     run_of_batch = tables.batches.groupby("batch")["first_run"].first()
     for counts in tables.routers, tables.links:
         places = [name for name in ("router", "source", "target", "part") if name in counts]

@@ -6,6 +6,7 @@ that the user claims. A `Change` has the advice in words (`action`), and the set
 claim to use instead. A row summarizes one cell, and is "live" if a script made its runs.
 """
 
+import math
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -35,6 +36,9 @@ def describe_remedy(change: Change, rows: Sequence[Row]) -> str:
         return f"{remedy}, and repeat each size {repeats} times" if repeats else remedy
     if is_live and change.settings.keys() == {"repeats"}:
         return f"{change.action}: measure {change.settings['repeats']} runs per configuration"
+    if is_live and change.settings.keys() == {"horizon_rounds"}:  # a script has no such setting
+        timeout_s = change.settings["horizon_rounds"] * max(row["round_s"] for row in rows)
+        return f"{change.action}: call multicast().wait(timeout_s={math.ceil(timeout_s)})"
     if change.experiment:
         other = f"the experiment {change.experiment}"
         other += f" with {spelling.format_keywords(change.settings)}" if change.settings else ""

@@ -51,7 +51,8 @@ class Replicate:
     """The reasons why the run is void; empty for a valid run."""
     pending: str = ""
     """The protocol's remaining work when the run ended, in the words of `Simulation.pending`.
-    On hosts it is "nothing" if the protocol had stopped, and otherwise empty."""
+    In emulation it is "nothing" if the protocol had stopped, "events" if the agents' traces show a
+    pending timer, and otherwise empty."""
     quiet_ns: int = -1
     """The time of the protocol's last message if it stopped sending during the run, and otherwise
     -1. An external program counts as stopped at `stop_ns` if its traffic fell back to the idle

@@ -58,6 +58,14 @@ def test_a_late_driver_does_not_shift_the_schedule(world: World) -> None:
     assert [record.value for record in world.events(Event.tick)] == [SECOND / 10] * 2
 
 
+def test_rounds_and_the_end_record_the_number_of_pending_timers(world: World) -> None:
+    world.protocol.answers["start"] = [SetTimer("soon", 1.5), SetTimer("late", 30)]
+    world.until(2.5)
+    world.run.stop(AT + 3 * SECOND)
+    assert [record.sequence for record in world.events(Event.tick)] == [2, 1]
+    assert [record.sequence for record in world.events(Event.stop)] == [1]
+
+
 def test_a_synchronous_round_has_no_duration_without_timers(tmp_path: Path) -> None:
     world = World(tmp_path / "a", Untimed)
     world.late_ns = SECOND // 10

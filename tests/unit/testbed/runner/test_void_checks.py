@@ -63,3 +63,23 @@ def test_an_unsent_delivery_voids_a_run_unless_a_kill_may_explain_it(setting, is
     runs = void_checks.make_run_table([run], events, is_simulated=is_simulated)
     assert [*runs["causes"]] == [causes]
     assert not run.reasons
+
+
+@pytest.mark.parametrize(
+    ("records", "faulty", "pending"),
+    [
+        ([("tick", 0, 1), ("tick", 1, 0)], (), "events"),
+        ([("tick", 0, 0), ("stop", 0, 1)], (), "events"),
+        ([("tick", 0, 1), ("stop", 0, 0)], (), ""),
+        ([("tick", 0, 1), ("tick", 1, 0)], (0,), ""),
+        ([("tick", 0, 0), ("send", 0, 1)], (), ""),
+    ],
+    ids=["running", "set late", "fired", "killed", "no timer"],
+)
+def test_a_run_is_pending_if_a_live_host_last_recorded_a_timer(records, faulty, pending):
+    (cell,) = experiment.load("latency", settings=["protocol=push", "nodes=4"]).cells
+    (run,) = replicates(1, iter([1]), 0, cell, 1, round_s=0.1)
+    run.faulty = frozenset(faulty)
+    names, hosts, timers = zip(*records, strict=True)
+    events = make_events(*names).assign(host=hosts, sequence=timers)
+    assert [*void_checks.make_run_table([run], events)["pending"]] == [pending]
