@@ -18,6 +18,7 @@ from testbed.reports.html.charts import Strip
 from testbed.reports.terminal.validation_screen import describe_unmet_assumptions
 from testbed.summary.verdicts import standing_lines, wording
 from testbed.summary.verdicts.claim_text import describe_claim
+from testbed.verdicts import more_runs_advice
 from testbed.verdicts.claim import Part
 from testbed.verdicts.claim_standing import Standing
 from testbed.verdicts.verdict import BOUND, INCONCLUSIVE, NOT_RUN, Verdict
@@ -89,14 +90,16 @@ def make_claim_entries(
 def _make_claim_entry(result: Standing, left_out: Sequence[str], *, of_script: bool) -> ClaimEntry:
     rows, claim = result.rows, result.claim
     parts = claim.parts if claim else {}
+    remedy = standing_lines.suggest_remedy(result, of_validation=not of_script)
     stated = _select_stated_verdicts(result.deciding_verdicts, parts)
+    if remedy:  # it covers all open parts, so the estimate for one of them would contradict it
+        stated = [*map(_omit_needed_runs, stated)]
     facts = [
         *_describe_results(result),
         *_explain_verdicts(stated, parts, rows),
         *_explain_blocked_part(result.deciding_verdicts),
         *describe_unmet_assumptions(rows),
     ]
-    remedy = standing_lines.suggest_remedy(result, of_validation=not of_script)
     if remedy and claim:
         facts.append(f"What to do: {remedy}.")
     skipped_experiments = [name for name in left_out if claim and name in claim.experiments]
@@ -115,6 +118,11 @@ def _make_claim_entry(result: Standing, left_out: Sequence[str], *, of_script: b
             for row in rows
         ],
     )
+
+
+def _omit_needed_runs(row: Verdict) -> Verdict:
+    advice = f"; {more_runs_advice.describe_needed_runs(row.needs)}"
+    return replace(row, reasons=tuple(reason.removesuffix(advice) for reason in row.reasons))
 
 
 def _make_title(result: Standing) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -317,3 +318,11 @@ def test_the_report_of_a_script_advises_no_option(more, remedy: str) -> None:
         open_claim(1.05, {"rounds": 20}, **more), of_script=True
     )
     assert remedy in claim.facts[-1] and "--set" not in " ".join(claim.facts)
+
+
+def test_a_report_gives_one_number_of_rounds_for_all_open_parts() -> None:
+    few, many = (open_claim(1.05, {"rounds": rounds})[0] for rounds in (20, 200))
+    rows = [replace(each, conditions={"loss_ratio": x}) for each, x in ((few, 0.0), (many, 0.5))]
+    (claim,) = claim_entries.make_claim_entries(rows, of_script=True)
+    assert re.findall(r"about (\S+) rounds", " ".join(claim.facts)) == ["1,100"]
+    assert "about 110 rounds" in claim.parts[0].row.reasons[0]
