@@ -8,7 +8,7 @@ tests:
 - `percentile_limits` tests a percentile of all deliveries.
 - `load_limits` tests a mean load per round or second.
 
-The first and the last test need a fixed sample, and `looks` chooses its size.
+The first test needs a fixed sample, as does that of a steady load. `looks` chooses its size.
 
 A `Flaw`, defined in `flaws`, is a reason why a figure is unreliable. `cell_obstacles` finds flaws
 in a cell's settings, and `reliability` finds them in its measurements. `censoring` handles runs

@@ -122,15 +122,13 @@ def advise_on_mean(
     finding: Finding,
     bound: Bound,
     cell: ComparableRuns,
-    values: pd.Series[float],
-    samples: int,
+    values: Floats,
+    runs: int,
     needed: float,
 ) -> tuple[Finding, Change | None]:
-    """Adds to a finding that its independent `samples` are too few, and that about `needed` would
-    decide it. Also returns the change that adds them; None if they are too many."""
-    # A metric has one value per run, or one per batch of runs that were counted together.
-    is_per_run = metrics.load(bound.metric).OF == "run"
-    runs = len(values) if is_per_run else len(cell.valid_runs)
+    """Adds to a finding that the independent `values` of its `runs` are too few, and that about
+    `needed` would decide it. Also returns the change that adds them; None if they are too many."""
+    samples = len(values)
     factor = max(needed / samples, SAFETY_FACTOR_FOR_MEAN)
     total = more_runs_advice.scale_settings({"repeats": cell.runs}, factor)
     sample, enough = f"{runs:,} {'runs' if runs > 1 else 'run'}", f"{total['repeats']:,}"
@@ -150,14 +148,15 @@ def advise_on_mean(
     return replace(finding, doubts=(reason,)), change
 
 
-def explain_tie(bound: Bound, samples: Floats) -> Flaw:
+def explain_tie(bound: Bound, samples: Floats, cell: Conditions) -> Flaw:
     """Returns why no number of runs can decide a claim whose mean equals its limit. If every sample
     meets the limit, it suggests applying the limit to each run instead of the mean."""
     if bound.metric in PERCENTILES:
         return Flaw("no number of runs can decide this tie; claim another limit or percentile")
     # For some metrics, a limit applies to the mean even if the claim does not say `mean`. `per_run`
     # overrides that, so that the suggested limit applies to each run.
-    per_run = can_limit_single_runs(bound.metric)
+    has_only_mean_load = cell.is_program or cell.run.kind == "saturated"
+    per_run = can_limit_single_runs(bound.metric) and not has_only_mean_load
     has_run_values = per_run or metrics.load(bound.metric).OF == "run"
     if not (has_run_values and all(map(bound.is_met_by, samples))):
         return Flaw("the mean is too close to the limit to decide; claim a looser limit")

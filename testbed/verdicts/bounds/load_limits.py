@@ -1,23 +1,26 @@
-"""Tests a limit on a mean load, such as `core_packets_per_round <= 40`, with Student's t-test.
+"""Tests a limit on a mean load, such as `core_packets_per_round <= 40`.
 
-Each sample is already a mean over many rounds or runs, but bursts can still skew the samples. If a
-claim is tested repeatedly as runs are added, each test (a *look*) corrects for skewness. A single
-test does not, so that stored results keep their verdicts. A finding's `blocks` are the reasons that
-rule out any verdict.
+Each sample is already a mean over many rounds or runs, but all of them may have missed a rare
+burst. So a load gets the betting test of `means`, which allows for such runs up to a cap.
+
+A steady load has no bursts, and gets Student's t-test, which needs fewer runs. If that test is
+repeated as runs are added, each repetition (a *look*) corrects for skewness. A single test does
+not, so that stored results keep their verdicts.
+
+A finding's `blocks` are the reasons that rule out any verdict.
 """
 
 import math
-from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
 
 import numpy as np
 
-from testbed.analysis.queries import cell_conditions
+from testbed.analysis import metrics, run_parts
+from testbed.analysis.queries import outcomes
 from testbed.analysis.queries.load import between_groups, independent_runs, loads
 from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Floats
 from testbed.experiment.expect.bound import Bound
-from testbed.experiment.probes.recurring_timers import fit_periods
 from testbed.records.tables import RunTables
 from testbed.verdicts import load_samples
 from testbed.verdicts.bounds import means, reliability, samples
@@ -25,77 +28,62 @@ from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, Finding
 
+_IDLE_ALPHA = ALPHA / 10
+"""The probability that a program's idle rate is off by more than the test allows for. The betting
+test uses only eight ninths of `ALPHA`, so both together stay within it."""
+
 
 def evaluate_load(
-    bound: Bound,
-    cell: ComparableRuns,
-    tables: RunTables,
-    statistics: Mapping[str, Any],
-    alpha: float,
+    bound: Bound, cell: ComparableRuns, tables: RunTables, alpha: float
 ) -> tuple[Finding, Change | None]:
-    """Returns the result of the test, and a change to the experiment if more runs alone would not
-    decide it. A claim that begins with "mean" is tested on the results table's `statistics`.
+    """Returns the result of the test, and a change to the experiment that would decide it, or None.
     `alpha` is the error rate of this look."""
+    cell = replace(cell, rows=run_parts.merge_parts(tables, cell.rows))
     finding = means.start_finding(bound, cell, tables)
-    values: list[float] = []
-    place, candidates = "", 1
-    if bound.mean:
-        # Runs that shared their random faults are not independent, and count as one "draw".
-        count = statistics.get("draws", statistics.get("n", 0))
-    else:
-        values, place, candidates = _collect_samples(bound.metric, cell, tables)
-        count = len(values)
-    if not count:
+    places = _collect_samples(bound, cell, tables)
+    if not places.size:
         return means.explain_missing_mean(finding, bound, tables)
-    if count < 2:
+    values = places[places.mean(axis=1).argmax()]
+    if len(values) < 2:
         reason = "the load was measured only once; lower run.concurrent, or add repeats or rounds"
         change = Change("Run them sequentially", {"concurrent": 1, "repeats": max(cell.runs, 10)})
         return replace(finding, blocks=(reason,)), change
+    finding = replace(finding, blocks=())
+    if np.isinf(values).any():  # `means.check_unfinished_values` gives the reason
+        return finding, None
 
-    if not bound.mean:
-        mean = estimates.mean(values)
-    elif statistics["mean"] is None:  # `means.check_unfinished_values` gives the reason
-        return replace(finding, blocks=()), None
-    else:
-        standard_error = statistics["sd"] / math.sqrt(count)
-        mean = estimates.Estimate(statistics["mean"], standard_error, count - 1)
-    if alpha < ALPHA:
-        tested = means.collect_samples(bound.metric, cell, tables) if bound.mean else values
-        mean = _allow_for_skewness(mean, np.asarray(tested, float), alpha)
-    index = samples.get_cell_index(cell)
-    # An external program's idle traffic may have been subtracted, which adds to the standard error.
-    mean = between_groups.add_idle_error(mean, bound.metric, tables, index)
-    p_support, p_refute = _compute_p_values(bound, mean, candidates)
-
-    conditions = cell_conditions.read_conditions(tables)[index]
-    length = {}
-    if conditions.run.kind == "saturated":
-        # If the verdict is open, the user is advised to measure for a multiple of these rounds. So
-        # they must cover whole periods of each timer.
-        rounds = fit_periods(conditions.run.rounds, conditions.timers, cell.rows["round_s"].min())
-        length = {"rounds": rounds, "repeats": cell.runs}
-    notes = finding.notes
-    if count > len(cell.valid_runs):
-        notes += (load_samples.SINGLE_RUN,)
+    mean = estimates.mean(values)
     refutation = f"the mean was {mean.value:.4g}"
     if not bound.mean:
+        place = _name_place(bound.metric, cell, tables)
         refutation = f"{place} carried {mean.value:.4g} {finding.unit}"
-    finding = replace(
-        finding,
-        measured=mean,
-        length=length,
-        p_support=p_support,
-        p_refute=p_refute,
-        blocks=(),
-        notes=notes,
-        refutation=refutation,
-    )
+    finding = replace(finding, refutation=refutation)
+    if len(values) > len(cell.valid_runs):
+        finding = replace(finding, notes=(*finding.notes, load_samples.SINGLE_RUN))
+    if not means.has_steady_load(cell.cells[0]):
+        margin = _find_idle_margin(bound.metric, cell, tables)
+        tested = means.Samples(places - margin, places + margin, len(cell.valid_runs))
+        finding = replace(finding, measured=Estimate(mean.value, math.nan))
+        extremes = means.find_extremes(bound, cell, values)
+        return means.evaluate_samples(finding, bound, cell, tested, extremes)
+
+    if alpha < ALPHA:
+        mean = _allow_for_skewness(mean, values, alpha)
+    p_support, p_refute = _compute_p_values(bound, mean, len(places))
+    length = {"rounds": cell.cells[0].run.rounds, "repeats": cell.runs}
+    finding = replace(finding, measured=mean, length=length, p_support=p_support, p_refute=p_refute)
     return finding, None
 
 
-def _allow_for_skewness(
-    mean: estimates.Estimate, values: estimates.Floats, alpha: float
-) -> estimates.Estimate:
+def _find_idle_margin(metric: str, cell: ComparableRuns, tables: RunTables) -> float:
+    """Returns by how much all samples may be off together, because an estimate of an external
+    program's idle traffic was subtracted from each; 0 if none was."""
+    index = samples.get_cell_index(cell)
+    error = between_groups.add_idle_error(Estimate(0.0, 0.0), metric, tables, index)
+    return error.interval(1 - 2 * _IDLE_ALPHA).high
+
+
+def _allow_for_skewness(mean: Estimate, values: Floats, alpha: float) -> Estimate:
     """Returns the mean with a standard error that is enlarged to allow for skewed `values`. The
     margin of a one-sided test at `alpha` then matches the longest side of two intervals, Student's
     and Hall's (which corrects for skewness). Both are two-sided, at the level 1 - `alpha`.
@@ -105,7 +93,7 @@ def _allow_for_skewness(
     confirm it in 7% of the experiments if the loads are exponential, and in 14% if they are
     lognormal. Such a sample also understates the skewness, so a one-sided Hall's interval at the
     same level would still have an error rate of 8%."""
-    if len(values) < 2 or np.allclose(values, values[0], rtol=1e-8, atol=0):
+    if np.allclose(values, values[0], rtol=1e-8, atol=0):
         return mean
     sample = estimates.mean(values)
     student, hall = sample.interval(1 - alpha), estimates.compute_hall_interval(values, 1 - alpha)
@@ -114,9 +102,7 @@ def _allow_for_skewness(
     return replace(mean, se=mean.se * margin / one_sided_margin)
 
 
-def _compute_p_values(
-    bound: Bound, mean: estimates.Estimate, candidates: int
-) -> tuple[float, float]:
+def _compute_p_values(bound: Bound, mean: Estimate, candidates: int) -> tuple[float, float]:
     """Returns the p-values of support and of refutation, for the highest of `candidates` means."""
     if mean.se == 0:  # this includes a constant load that equals the limit
         return (0.0, 1.0) if bound.is_met_by(mean.value) else (1.0, 0.0)
@@ -127,17 +113,29 @@ def _compute_p_values(
     return p_support, p_refute
 
 
-def _collect_samples(
-    metric: str, cell: ComparableRuns, tables: RunTables
-) -> tuple[list[float], str, int]:
-    """Returns the samples of a load, the name of the measured core, link or router, and the number
-    of candidates among which it was the busiest (1 unless the metric is `busiest_*`)."""
-    if not metric.startswith("busiest"):
-        batches = reliability.select_batches(cell, tables)
-        place = "the links between groups" if metric.startswith("between_groups") else "the core"
-        return [*independent_runs.make_samples(tables, batches.index, batches[metric])], place, 1
-    busiest = loads.find_busiest(tables, "link" if "link" in metric else "router")
-    busiest = busiest[busiest.index.isin(cell.rows["cell"])]
-    rates = {row: rate for by_row in busiest["rates"] for row, rate in by_row.items()}
-    values = [*independent_runs.make_samples(tables, [*rates], [*rates.values()])]
-    return values, next(iter(busiest["label"]), ""), max(busiest["among"], default=1)
+def _collect_samples(bound: Bound, cell: ComparableRuns, tables: RunTables) -> Floats:
+    """Returns the independent samples of a load, in one row. A claim on the busiest link or router
+    has a row for each of them, because another one may be busier in the long run."""
+    metric = bound.metric
+    if metrics.load(metric).OF == "run":
+        runs = outcomes.blank_runs_without_multicast(cell.valid_runs)
+        runs = runs.reindex(columns=["run", metric])
+        return np.atleast_2d(independent_runs.merge_draws(tables, runs["run"], runs[metric]))
+    if metric.startswith("busiest") and not bound.mean:
+        table = loads.tabulate_place_rates(tables, _get_kind(metric), {*cell.rows["cell"]})
+    else:
+        table = reliability.select_batches(cell, tables).reindex(columns=[metric])
+    columns = table.to_numpy(float).T
+    return np.array([independent_runs.make_samples(tables, table.index, each) for each in columns])
+
+
+def _name_place(metric: str, cell: ComparableRuns, tables: RunTables) -> str:
+    """Returns the name of the core, link or router whose load was measured."""
+    if metric.startswith("busiest"):
+        labels = loads.find_busiest(tables, _get_kind(metric))["label"]
+        return str(labels[labels.index.isin(cell.rows["cell"])].iloc[0])
+    return "the links between groups" if metric.startswith("between_groups") else "the core"
+
+
+def _get_kind(metric: str) -> loads.Kind:
+    return "link" if "link" in metric else "router"

@@ -2,7 +2,7 @@
 
 That *betting test* is nonparametric, and stays valid while runs are added. It allows for rare runs
 that the sample lacks, with values up to a cap. Without a cap, no number of runs could confirm an
-upper limit. Loads are tested with Student's t-test; see `is_load`.
+upper limit. `load_limits` prepares the samples of a load for the same test.
 
 A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
 `bound.is_met_by(x)` says whether x meets them. A `ComparableRuns` has the runs of one protocol
@@ -49,8 +49,21 @@ limit would make a claim easier to confirm."""
 _CAP_FACTOR = 20
 """If a metric is not a time and has no known maximum, its cap is this many times the claimed limit.
 The number of runs needed to confirm a claim grows in proportion to this factor."""
+_LOAD_CAP_FACTOR = 3
+"""The same for a load. Its samples are means over many rounds or runs, so they vary less, and each
+takes longer to measure."""
 _MAX_RUNS = 10**9
 """If a verdict would need more runs than this, the mean is treated as equal to its limit."""
+
+
+class Samples(NamedTuple):
+    """The independent samples of a metric. Each lies between its values in `lowest` and `highest`.
+    For a claim on the busiest link or router, both have a row for each link or router."""
+
+    lowest: Floats
+    highest: Floats
+    runs: int
+    """The number of runs from which the samples come."""
 
 
 class _TestResult(NamedTuple):
@@ -70,13 +83,18 @@ def is_load(metric: str, cell: Conditions) -> bool:
     return cell.is_program and metrics.load(metric).OF == "batch"
 
 
+def has_steady_load(cell: Conditions) -> bool:
+    """Returns whether the cell measures a saturated load that is known to have no bursts."""
+    return cell.run.kind == "saturated" and cell.is_steady
+
+
 def needs_fixed_sample(bound: Bound, cell: Conditions) -> bool:
     """Returns whether a claim is tested in this cell with a binomial test, or with Welch's or
     Student's t-test. Their error rates rise if the number of runs depends on the data."""
     if bound.baseline or not bound.applies_to_mean:
         return True
     # `grows` marks a claim about a growth rate.
-    return not (bound.grows or bound.metric in PERCENTILES) and is_load(bound.metric, cell)
+    return not (bound.grows or bound.metric in PERCENTILES) and has_steady_load(cell)
 
 
 def evaluate_mean(
@@ -198,24 +216,21 @@ def _collect_values(metric: str, cell: ComparableRuns, tables: RunTables) -> pd.
     return rows.reindex(columns=[key, metric]).set_index(key)[metric].dropna().astype(float)
 
 
-def collect_samples(metric: str, cell: ComparableRuns, tables: RunTables) -> Floats:
-    """Returns the independent samples of a metric of runs or batches."""
-    return _average_draws(_collect_values(metric, cell, tables), tables)
-
-
 def _average_draws(values: pd.Series[float], tables: RunTables) -> Floats:
     """Averages the values of runs that shared their random faults into one sample."""
     draws = np.array(fault_draws.label_runs(tables, values.index))
     return np.asarray(values.groupby(draws).mean(), float)
 
 
-def _find_extremes(bound: Bound, cell: ComparableRuns, values: Floats) -> Interval:
+def find_extremes(bound: Bound, cell: ComparableRuns, values: Floats) -> Interval:
     """Returns the lowest and the highest value that the test allows for in an unseen run. The
     second is the cap."""
     conditions = cell.cells[0]
     floor, ceiling = traits(bound.metric).find_range(conditions.nodes, values)
     largest_limit = max((abs(x) for _, x in list_limits(bound) if math.isfinite(x)), default=0.0)
     default_cap = max(_CAP_FACTOR * largest_limit, 1.0)
+    if largest_limit and is_load(bound.metric, conditions):
+        default_cap = _LOAD_CAP_FACTOR * largest_limit
     if traits(bound.metric).kind == "time":
         run, round_s = conditions.run, float(cell.rows["round_s"].max())
         limit_s = run.duration_s or run.sending_s() + run.horizon_rounds * round_s
@@ -241,7 +256,17 @@ def evaluate_values(
     open. `values` are finite, and the true ones may be lower by up to `lateness`.
     `extremes` is their range, if they are not values of the bound's metric."""
     highest, lowest = _average_draws(values, tables), _average_draws(values - lateness, tables)
-    extremes = extremes or _find_extremes(bound, cell, highest)
+    extremes = extremes or find_extremes(bound, cell, highest)
+    # A metric has one value per run, or one per batch of runs that were counted together.
+    runs = len(values) if metrics.load(bound.metric).OF == "run" else len(cell.valid_runs)
+    return evaluate_samples(finding, bound, cell, Samples(lowest, highest, runs), extremes)
+
+
+def evaluate_samples(
+    finding: Finding, bound: Bound, cell: ComparableRuns, samples: Samples, extremes: Interval
+) -> tuple[Finding, Change | None]:
+    """Like `evaluate_values`, for samples that are already independent."""
+    lowest, highest = np.atleast_2d(samples.lowest, samples.highest)
     lowest = np.maximum(lowest, extremes.low)
     support, refutation = _test_limits(bound, lowest, highest, extremes)
     finding = replace(
@@ -250,10 +275,11 @@ def evaluate_values(
     if min(support.p, refutation.p) <= ALPHA:
         return finding, None
     needed = advice.SAFETY_FACTOR_FOR_MEAN * min(support.needed_samples, refutation.needed_samples)
+    busiest = highest[highest.mean(axis=1).argmax()]
     if needed > _MAX_RUNS:
-        tie = advice.explain_tie(bound, highest)
+        tie = advice.explain_tie(bound, busiest, cell.cells[0])
         return replace(finding, doubts=(tie.reason,)), tie.remedy
-    return advice.advise_on_mean(finding, bound, cell, values, len(highest), needed)
+    return advice.advise_on_mean(finding, bound, cell, busiest, samples.runs, needed)
 
 
 def _test_limits(
@@ -276,8 +302,8 @@ def _test_limits(
             continue
         # If the limit equals an extreme, no run can lie beyond it. A single run that differs from
         # the limit then proves that the mean differs too.
-        is_met = limit == worst and any(map(side.is_met_by, worse))
-        is_violated = limit == best and not all(map(side.is_met_by, better))
+        is_met = limit == worst and any(map(side.is_met_by, worse.flat))
+        is_violated = limit == best and not all(map(side.is_met_by, better.flat))
         met.append(_TestResult(0.0, 0) if is_met else _apply_betting_test(worse, limit, worst, 1))
         violated.append(
             _TestResult(0.0)
@@ -294,9 +320,17 @@ def _test_limits(
 
 def _apply_betting_test(values: Floats, limit: float, worst: float, tests: int) -> _TestResult:
     """Tests that the mean is on the side of `limit` away from the extreme value `worst`. The error
-    rate is divided among this number of `tests`."""
-    p = min(1.0, tests * betting.compute_p(values, limit, worst))
-    return _TestResult(p, betting.estimate_runs(values, limit, worst, ALPHA / tests))
+    rate is divided among this number of `tests`. If `values` has several rows, the test is about
+    the highest of their means."""
+    rows = np.atleast_2d(values)
+    # The highest mean is below a limit if all means are. It is above the limit if any mean is, so
+    # each row is then a further chance of an error.
+    choose = max if limit < worst else min
+    if limit > worst:
+        tests *= len(rows)
+    p = choose(betting.compute_p(row, limit, worst) for row in rows)
+    needed = choose(betting.estimate_runs(row, limit, worst, ALPHA / tests) for row in rows)
+    return _TestResult(min(1.0, tests * p), needed)
 
 
 def suggest_median(bound: Bound, cell: ComparableRuns, tables: RunTables) -> tuple[str, ...]:

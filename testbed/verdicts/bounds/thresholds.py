@@ -61,8 +61,7 @@ def evaluate(tables: RunTables, summary: Sequence[Mapping[str, Any]] = ()) -> li
     have a row for each of its cells.
 
     `summary` has the rows of the results table. A verdict on a mean reports the confidence
-    interval from its row. Without `summary`, a claim such as "mean core_packets_per_round <= 5",
-    on the mean of a load, stays open.
+    interval from its row.
     """
     if not summary:
         return _evaluate_bounds(tables, {})
@@ -148,7 +147,7 @@ def _evaluate_cell(
     flaws = [*reliability.find_flaws(bound, cell, tables)]
     if bound.applies_to_mean:
         flaws += means.check_unfinished_values(bound, cell, tables)
-    finding, change = _test_with_flaws(bound, cell, tables, statistics, flaws, look.alpha)
+    finding, change = _test_with_flaws(bound, cell, tables, flaws, look.alpha)
     finding = replace(finding, notes=(*finding.notes, *advice.warn_of_percent_as_fraction(bound)))
     # An obstacle prevents a verdict whatever was measured, for example a missing metric.
     if obstacle := cell_obstacles.find_obstacle(bound, tables, index):
@@ -211,22 +210,17 @@ def _use_interval_of_table(
 
 
 def _test_with_flaws(
-    bound: Bound,
-    cell: ComparableRuns,
-    tables: RunTables,
-    statistics: Mapping[str, Any],
-    flaws: Sequence[Flaw],
-    alpha: float,
+    bound: Bound, cell: ComparableRuns, tables: RunTables, flaws: Sequence[Flaw], alpha: float
 ) -> tuple[Finding, Change | None]:
     """Tests a bound, and rules out each verdict that a flaw of the measurement could have caused.
     `p_support` and `p_refute` are the p-values for confirming and for refuting the claim."""
-    finding, change = _apply_test(bound, cell, tables, statistics, alpha)
+    finding, change = _apply_test(bound, cell, tables, alpha)
     if bound.least is not None and any(flaw.bias is Bias.TOO_LOW for flaw in flaws):
         # A measurement that is too low can refute only the upper limit.
         p_refute = 1.0
         if bound.most is not None:
             upper_limit = replace(bound, least=None)
-            on_upper_limit, _ = _apply_test(upper_limit, cell, tables, statistics, alpha)
+            on_upper_limit, _ = _apply_test(upper_limit, cell, tables, alpha)
             p_refute = on_upper_limit.p_refute
         finding = replace(finding, p_refute=p_refute)
         if bound.most is None and finding.p_support <= alpha:
@@ -244,11 +238,7 @@ def _test_with_flaws(
 
 
 def _apply_test(
-    bound: Bound,
-    cell: ComparableRuns,
-    tables: RunTables,
-    statistics: Mapping[str, Any],
-    alpha: float,
+    bound: Bound, cell: ComparableRuns, tables: RunTables, alpha: float
 ) -> tuple[Finding, Change | None]:
     """Returns the result of the test that suits the bound, and a change to the experiment that
     would decide it, or None."""
@@ -257,5 +247,5 @@ def _apply_test(
     if bound.metric in PERCENTILES:
         return percentile_limits.evaluate_percentile(bound, cell, tables)
     if means.is_load(bound.metric, cell.cells[0]):
-        return load_limits.evaluate_load(bound, cell, tables, statistics, alpha)
+        return load_limits.evaluate_load(bound, cell, tables, alpha)
     return means.evaluate_mean(bound, cell, tables)

@@ -7,7 +7,7 @@ Rates per round are taken over the window of `outcomes`. A link carries no more 
 was forwarded to it beyond that still waited at the end, and is its `backlog_bytes`.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, replace
 from itertools import permutations
 from typing import Any, Literal
@@ -282,29 +282,47 @@ def find_busiest(tables: RunTables, kind: Kind) -> pd.DataFrame:
     """Returns, by cell, the router or link with the highest mean load. A link has both its
     directions.
 
-    `among` is the number of routers or links. `rates` has the packets a round of each measurement,
-    by its row of `batches`, and `per_multicast` its packets a multicast.
+    `rates` has the packets per round of each measurement, by its row of `batches`, and
+    `per_multicast` its packets per multicast.
     """
     rows = {}
     step = 1 if kind == "router" else 2  # the two directions of a link follow one another
     for load in read_cell_loads(tables, kind):
         rates, packets, costs = (
-            each.reshape(len(each), -1, step).sum(axis=2)
-            for each in (f("packets") for f in (load.per_round, load.values, load.per_multicast))
+            _add_directions(read("packets"), kind)
+            for read in (load.per_round, load.values, load.per_multicast)
         )
         means, sums = _average_rates(rates), packets.sum(axis=0)
         most = int(np.argmax(sums if np.isnan(means).any() else means))
         rows[load.cell] = [
             *(load.table[name].array[load.rows[0, most * step]] for name in (kind, "label")),
-            *(means[most], sums[most] / load.runs, len(sums)),
+            *(means[most], sums[most] / load.runs),
             dict(zip(load.batches, rates[:, most], strict=True)),
             np.sum(load._get_cost_counts("packets")[:, most * step : (most + 1) * step])
             / (np.sum(load.multicasts) or np.nan),
             dict(zip(load.batches, costs[:, most], strict=True)),
         ]
-    columns = ["name", "label", "packets_per_round", "packets_per_run", "among", "rates"]
+    columns = ["name", "label", "packets_per_round", "packets_per_run", "rates"]
     columns += ["packets_per_multicast", "per_multicast"]
     return pd.DataFrame([*rows.values()], pd.Index([*rows], name="cell"), columns)
+
+
+def tabulate_place_rates(tables: RunTables, kind: Kind, cells: Container[int]) -> pd.DataFrame:
+    """Returns the packets per round in these cells, which must have the same network. There is a
+    column for each router or link, and the index is the measurement's row of `batches`."""
+    frames = []
+    for load in read_cell_loads(tables, kind):
+        if load.cell in cells:
+            rates = _add_directions(load.per_round("packets"), kind)
+            frames.append(pd.DataFrame(rates, load.batches))
+    return pd.concat(frames) if frames else pd.DataFrame()
+
+
+def _add_directions(values: Floats, kind: Kind) -> Floats:
+    """Adds up the two directions of each link, which are in adjacent columns."""
+    if kind == "router":
+        return values
+    return values[:, 0::2] + values[:, 1::2]
 
 
 def _average_rates(rates: Floats) -> Floats:

@@ -105,8 +105,6 @@ def list_verdicts(result):
 FIXED = [
     "median rounds_to_all(push) <= 1.4",
     "rounds_to_all(push) <= 0.85 * pull",
-    "core_packets_per_round(push) <= 3.2",
-    "mean core_packets_per_round(push) <= 3.3",
 ]
 SMALL = {"protocols": ["push", "pull"], "nodes": 4}
 
@@ -116,11 +114,10 @@ def test_all_readers_agree_on_a_result_with_added_runs(capsys):
     claims = [
         "rounds_to_all(push) <= 20 in 96% of the runs",
         "rounds_to_all(push) <= 2 * pull",
-        "mean core_packets_per_round(push) <= 5",
     ]
     result = simulate(claims, **SMALL)
     wanted = list_verdicts(result)
-    assert [each[2] for each in wanted] == [2 * 60, 113, 60]  # 0.96^113 = 0.0099
+    assert [each[2] for each in wanted] == [2 * 60, 113]  # 0.96^113 = 0.0099
     (result.run_dir / analysis_cache.FILE).unlink(missing_ok=True)
     assert list_verdicts(testbed.load(result.run_dir)) == wanted
     assert list_verdicts(result.expect(claims)) == wanted

@@ -13,7 +13,7 @@ from testbed.analysis.queries.load import independent_runs, load_trend
 from testbed.experiment.plan import saturation
 from testbed.experiment.probes import protocol_traits
 from testbed.records import provenance
-from testbed.verdicts.bounds import thresholds
+from testbed.verdicts.bounds import means, thresholds
 from testbed.verdicts.selection import select_saturated_arms
 from testbed.verdicts.verdict import VERIFIED
 
@@ -46,6 +46,7 @@ def _miss_schedules(monkeypatch: pytest.MonkeyPatch) -> None:
     """These rules are for a schedule that the dry run has not seen, as in an older result."""
     monkeypatch.setattr(protocol_traits, "add_send_periods", lambda _, cell: cell.timers)
     monkeypatch.setattr(protocol_traits, "find_early_loads", lambda *_: ())
+    monkeypatch.setattr(protocol_traits, "find_drift", lambda *_: ())
 
 
 def simulate(folder: Path, text: str, **settings):
@@ -61,13 +62,13 @@ def judge(tables) -> tuple[str, str]:
 
 @pytest.mark.thorough
 def test_a_timer_is_in_the_load_and_is_no_change(tmp_path: Path, capsys) -> None:
-    result = simulate(tmp_path, OWN.format(5), repeats=10)
+    result = simulate(tmp_path, OWN.format(4.2), repeats=15)
     (row,) = result.summary
     assert row[LOAD]["low"] < 5.6 < row[LOAD]["high"]
     assert "interval_omits" not in row
     result.show()
     screen = " ".join(capsys.readouterr().out.split())
-    assert "10 simulated runs of 100 rounds" in screen and screen.count("of 100 rounds") == 1
+    assert "15 simulated runs of 100 rounds" in screen and screen.count("of 100 rounds") == 1
     assert judge(result.tables)[0] == "refuted"
 
 
@@ -82,7 +83,7 @@ def test_divided_runs_of_an_older_version_decide_no_bound(tmp_path, monkeypatch,
 @pytest.mark.thorough
 @pytest.mark.parametrize(("most", "verdict"), [(1, "refuted"), (9, VERIFIED)])
 def test_the_users_own_short_runs_decide_a_bound(tmp_path: Path, most, verdict) -> None:
-    assert judge(simulate(tmp_path, OWN.format(most), rounds=10).tables)[0] == verdict
+    assert judge(simulate(tmp_path, OWN.format(most), rounds=10, repeats=20).tables)[0] == verdict
 
 
 @pytest.mark.thorough
@@ -103,6 +104,7 @@ def test_claims_and_bounds_doubt_the_same_load_samples(tmp_path: Path) -> None:
 def test_a_stored_verdict_on_divided_runs_is_shown_as_open(tmp_path, monkeypatch) -> None:
     text = OWN.format(5).replace('"./repairing.py"', '["./repairing.py", "topology_aware"]')
     with monkeypatch.context() as older:
+        older.setattr(means, "has_steady_load", lambda cell: True)
         older.setattr(saturation, "is_steady", lambda cell: True)
         older.setattr(independent_runs, "has_outdated_short_runs", lambda *_: False)
         older.setattr(provenance, "code_hash", lambda *_: "older")
@@ -167,13 +169,13 @@ def test_only_the_load_that_rises_keeps_no_bound(tmp_path, monkeypatch, sends, r
     text = (
         '[grid]\nnodes = 8\nprotocol = "./growing.py"\n[protocol.default]\nretention = "forever"\n'
         f"{SATURATED}[expect]\n{LOAD}.most = 99\ncore_mbit_per_second.most = 99\n"
-        "busiest_router_packets_per_round.most = 99\nbusiest_link_packets_per_round.most = 99\n"
+        "busiest_router_packets_per_round.most = 999\nbusiest_link_packets_per_round.most = 99\n"
         "core_peak_mbit_per_second = { most = 99, share = 0.1 }"
     )
     with monkeypatch.context() as older:
         older.setattr(load_trend, "has_trend", lambda *_: False)
         older.setattr(provenance, "code_hash", lambda *_: "older")
-        stored = simulate(tmp_path, text, repeats=3)
+        stored = simulate(tmp_path, text, repeats=11)
     assert {each.verdict for each in stored.verdicts} == {VERIFIED}
     result = testbed.load(stored.run_dir)
     for verdicts in thresholds.evaluate(result.tables), result.verdicts:
@@ -209,7 +211,7 @@ def test_a_repeat_of_divided_runs_is_a_new_experiment(tmp_path, monkeypatch, cap
     with monkeypatch.context() as older:
         older.setattr(saturation, "is_steady", lambda cell: True)
         older.setattr(provenance, "code_hash", lambda *_: "older")
-        stored = simulate(tmp_path, OWN.format(1), repeats=2)
+        stored = simulate(tmp_path, OWN.format(1), repeats=3)
     monkeypatch.chdir(stored.run_dir)
     assert cli.main(shlex.split(stored.tables.manifest["command"])[1:]) == 3
     assert "now last at least 100 rounds; this is therefore" in " ".join(

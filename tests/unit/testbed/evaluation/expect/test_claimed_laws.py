@@ -63,7 +63,7 @@ def loads(tmp_path_factory):
     folder = tmp_path_factory.mktemp("loads")
     (folder / "own.toml").write_text(
         f'{EXPERIMENT}kind = "saturated"\nsources = "all"\nrounds = 100\n'
-        '[expect]\ncore_packets_per_round = { grows = "1", most = 99 }'
+        '[expect]\ncore_packets_per_round = { grows = "1", least = 0.1 }'
     )
     protocols = [DATA / "gateway.py", DATA / "leaky.py"]
     settings = {"protocols": protocols, "retention": "forever", "repeats": 3}

@@ -168,7 +168,8 @@ CASES = {
     ),
     # The hosts offer 4 * 2 * 2/3 packets per round, which is more than the core link carries.
     "longer rounds": (
-        "core_load --protocol push --set nodes=4 --set rounds=30 --set core=rate_mbit=0.002",
+        "core_load --protocol push --set nodes=4 --set rounds=30 --set core=rate_mbit=0.002 "
+        "--repeats 40",
         "core_packets_per_round >= 4.5",
         "round_s=",
         HOLDS,

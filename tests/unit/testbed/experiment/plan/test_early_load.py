@@ -120,7 +120,7 @@ def test_first_copies_let_only_an_upper_bound_be_broken_and_none_be_kept(tmp_pat
 @pytest.mark.thorough
 def test_first_copies_cast_doubt_only_on_the_load_that_they_add_to(tmp_path: Path) -> None:
     claims = f"{LOAD} <= 9", "busiest_router_packets_per_round <= 99"
-    core, router = judge(tmp_path, write(tmp_path, "Send(me ^ 1, message)"), *claims)
+    core, router = judge(tmp_path, write(tmp_path, "Send(me ^ 1, message)"), *claims, repeats=20)
     assert (core[0], router[0]) == (VERIFIED, "inconclusive")
 
 
@@ -133,7 +133,8 @@ def test_a_load_of_zero_keeps_no_bound_and_reopens_an_older_broken_one(tmp_path:
         )
         older.setitem(load_samples._OMISSIONS, "no_packets", without_direction)
         older.setattr(provenance, "code_hash", lambda *_: "older")
-        (word, reason), (of_lower, _) = judge(tmp_path, protocol, f"{LOAD} <= 9", f"{LOAD} >= 1")
+        claims = f"{LOAD} <= 9", f"{LOAD} >= 1"
+        (word, reason), (of_lower, _) = judge(tmp_path, protocol, *claims, repeats=10)
     assert word == "inconclusive" and "no packets crossed" in reason
     assert of_lower == "refuted"
     verdicts = testbed.load(tmp_path / "core_load/latest").verdicts

@@ -108,7 +108,7 @@ def test_a_drift_lengthens_only_the_runs_that_may_be_so_long() -> None:
 def test_the_load_includes_syncs_that_count_messages() -> None:
     # A sync has 30 messages, so each of the 4 nodes sends r = 1 + 29 r / 200 per round, of which
     # 2 in 3 cross the core.
-    result = simulate(SYNCS.format(times=10), f"mean {LOAD} <= 2.9", nodes=4)
+    result = simulate(SYNCS.format(times=10), f"mean {LOAD} <= 0.5", nodes=4)
     assert result.summary[0][LOAD]["mean"] == pytest.approx(4 * 2 / 3 / (1 - 29 / 200), rel=0.04)
     (rounds, _) = result.summary[0]["measured_rounds"]
     screen = " ".join(result.report(Path("screen.txt")).read_text().split())

@@ -269,7 +269,7 @@ def test_the_load_is_that_of_the_long_run(tmp_path: Path, first_s) -> None:
     result = simulate(tmp_path, {"start": after(first_s)}, core_delay_ms=20)
     (row,) = result.summary
     assert row[LOAD]["mean"] == pytest.approx(3) and "interval_omits" not in row
-    assert [each.verdict for each in result.verdicts] == ["refuted"]
+    assert [each.reasons[-1] for each in result.verdicts] == ["2 runs cannot refute the claim"]
 
 
 @pytest.mark.ci_cases(1)

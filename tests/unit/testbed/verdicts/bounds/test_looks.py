@@ -160,7 +160,7 @@ def test_a_threshold_at_its_boundary_rarely_holds(percent):
     ],
     ids=["Poisson", "lognormal"],
 )
-def test_a_load_at_its_boundary_rarely_holds(draw):
+def test_a_steady_load_at_its_boundary_rarely_holds(draw):
     def compute_p(loads):
         mean = load_limits._allow_for_skewness(estimates.mean(loads), loads, ALPHA / LOOKS)
         return load_limits._compute_p_values(Bound("core_packets_per_round", most=4), mean, 1)[0]
@@ -171,11 +171,12 @@ def test_a_load_at_its_boundary_rarely_holds(draw):
 @pytest.mark.parametrize(("alpha", "holds"), [(ALPHA, True), (ALPHA / LOOKS, False)])
 def test_only_a_load_with_several_looks_allows_for_skewness(alpha, holds, monkeypatch):
     loads = [1.0] * 45 + [11.0] * 5  # Student's test has p = 0.003
-    monkeypatch.setattr(load_limits, "_collect_samples", lambda *_: (loads, "the core", 1))
+    monkeypatch.setattr(load_limits, "_collect_samples", lambda *_: np.array([loads]))
+    monkeypatch.setattr(means, "has_steady_load", lambda _: True)
     claim = "core_packets_per_round <= 3.25"
     [bound], tables = claim_parser.parse(claim), make_tables(claim, loads)
     [cell] = samples.list_cells(tables)
-    finding, _ = load_limits.evaluate_load(bound, cell, tables, {}, alpha)
+    finding, _ = load_limits.evaluate_load(bound, cell, tables, alpha)
     assert (finding.p_support <= alpha) == holds
 
 

@@ -122,4 +122,4 @@ def test_the_cap_of_a_time_is_the_time_limit_but_at_least_40_rounds(
     claims.append("core_packets_per_round <= 30")
     result = testbed.simulate("latency", **settings, expect=claims, results=tmp_path, **QUIET)
     caps = [each.get("cap") for each in result.summary[0]["bounds"]]
-    assert caps == [cap_s, 600, None], "a load per round has Student's test"
+    assert caps == [cap_s, 600, 90]

@@ -126,7 +126,7 @@ def test_the_answer_names_the_cheapest_cell_that_keeps_a_bound_on_most_hosts(tmp
     path = tmp_path / "mine.toml"
     path.write_text(
         "[grid]\nnodes = 20\n[protocol.push]\nfan_out = [6, 1, 3]\nretention = 'forever'\n"
-        "[run]\nround_s = 0.1\nrepeats = 8\n[expect]\n"
+        "[run]\nround_s = 0.1\nrepeats = 10\n[expect]\n"
         "seconds_to_reach = { hosts = 0.95, most = 0.33, share = 0.5 }\n"
         "core_mbit_per_second = { most = 5 }\n"
     )
