@@ -77,6 +77,8 @@ class Twin:
 
     def put(self, time_ns, value, run, sequence, peer, origin, parent, round, hop, *rest):
         _, event, type, _ = rest
+        if event == Event.tick:
+            sequence = 0  # the simulator does not count its timers there
         about = {"peer": peer, "type": type, "origin": origin, "sequence": sequence}
         self.write(event, run, time_ns, **about, hop=hop, parent=parent, round=round)
 
