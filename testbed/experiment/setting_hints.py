@@ -55,7 +55,7 @@ def suggest_link_setting(key: str, values: Sequence[object], present: object = "
     """Returns the setting that gives these values to a field of single links or host classes, for
     a key as plots name it: `links.r4.loss_ratio`. Returns "" for other keys. The entries of the
     `present` value are kept."""
-    match = re.fullmatch(r"(?:topology\.)?(links|host_classes|impaired_links)\.(.+)\.(\w+)", key)
+    match = re.fullmatch(r"(?:topology\.)?(links|host_classes)\.(.+)\.(\w+)", key)
     if not match or match[3] not in FIELDS:
         return ""
     name, places, field = match.groups()

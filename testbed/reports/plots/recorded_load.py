@@ -20,7 +20,7 @@ lazy from testbed.evaluation.rows import row_settings
 lazy from testbed.records.tables import RunTables
 lazy from testbed.reports.plots import plotted_values
 lazy from testbed.reports.plots.general import drawing, labels, layout, scales
-lazy from testbed.reports.plots.style import live_labels, text_fitting, theme, user_axes
+lazy from testbed.reports.plots.style import captions, live_labels, text_fitting, theme, user_axes
 lazy from testbed.reports.plots.style.renaming import rename
 lazy from testbed.reports.plots.time_quantities import LOADS, Split, TimeUnit
 lazy from testbed.reports.plots.view import INK, View
@@ -183,7 +183,7 @@ class RecordedLoad:
             sentences.append(f"Changes: {changes}.")
         sentences += self.axis_notes
         first, shared = self._settings[0], {}
-        for name in (*_CAPTION_SETTINGS, "loss_ratio"):
+        for name in _CAPTION_SETTINGS:
             if first.get(name) and all(each.get(name) == first[name] for each in self._settings):
                 shared[name] = first[name]
         if len({gossip.protocol for gossip in self.gossips}) == 1:
@@ -193,6 +193,9 @@ class RecordedLoad:
         sentences.append(
             f"Conditions: {engine}, {row_settings.format_settings(shared)}".strip(", ") + "."
         )
+        cells = [cell for gossip in self.gossips for cell in gossip.cells]
+        network = ", ".join(captions.describe_network(cells))
+        sentences.append(f"Network{' at the start of the runs' if changes else ''}: {network}.")
         return " ".join(filter(None, sentences))
 
     def _has_short_interval(self, line: _Line) -> bool:

@@ -246,6 +246,7 @@ LANS = "s1-h1 s1-h2 s2-h3 s2-h4"
     [
         ("r0-s1 r0-s2", {"level1.loss_ratio": 0.2}, {"r0-s1", "r0-s2"}),
         ("r0-s1 r0-s2", {"links": "s1-r0 loss_ratio=0.2"}, {"r0-s1"}),
+        ("r0-s1 r0-s2", {"links": "r0>s1 loss_ratio=0.2; s1>r0 loss_ratio=0.2"}, {"r0-s1"}),
         ("r0-s1 r0-s2", {"links": "s2 loss_ratio=0.2", "core": "r0"}, {"r0-s2"}),
         ("r0-s1 r0-s2", {"level1.loss_ratio": 0.2, "links": "r0-s1 loss_ratio=0"}, {"r0-s2"}),
         ("r0-s1 r0-s3 s3-s2", {"level2.loss_ratio": 0.2}, {"s3-s2"}),
