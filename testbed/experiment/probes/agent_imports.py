@@ -55,7 +55,10 @@ def _find_missing_module(source: str, options: Mapping[str, Any], nodes: int) ->
             options_text="",
             options=make(protocol.Options, options),
         )
-        dry_run.Group(setup, seed=0).run_multicast()
+        group = dry_run.Group(setup, seed=0)
+        group.start()
+        for k in range(1, _ROUNDS + 1):
+            group.run_round(k)
     except Exception as error:  # the run itself reports other errors
         for cause in (error, error.__cause__):
             if isinstance(cause, ModuleNotFoundError) and cause.name:
