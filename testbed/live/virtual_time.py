@@ -20,14 +20,11 @@ lazy from testbed.analysis.queries.load import link_utilization
 lazy from testbed.errors import UsageError
 lazy from testbed.experiment.plan import virtual_time
 lazy from testbed.experiment.plan.orders import StartCommand
-lazy from testbed.experiment.probes import wall_clock
-lazy from testbed.experiment.settings import RunSettings
 lazy from testbed.live import manual_changes
 lazy from testbed.live.changes import Change
 lazy from testbed.live.impairments import LinkImpairments
 lazy from testbed.live.measuring.runs import Run
-lazy from testbed.live.saving import saved_cells
-lazy from testbed.live.saving.description import Description, apply_impairments
+lazy from testbed.live.saving.description import apply_impairments
 lazy from testbed.records.events import Piece, join_trace_chunks, make_events
 lazy from testbed.verdicts import assumptions
 lazy from topologies.graph import Graph, Impairment
@@ -54,14 +51,6 @@ def check_gossip(order: StartCommand, links: LinkImpairments) -> None:
     if any(manual_changes.list_user_queues(links)):
         reject(_USER_QUEUE)
     reject(_find_protocol_need(order, links))
-
-
-def check_wall_clock(order: StartCommand, graph: Graph) -> None:
-    """Rejects a user's protocol whose actions depend on the machine's clock."""
-    if order.protocol.endswith(".py"):
-        settings = RunSettings(round_s=order.round_s, payload_bytes=order.payload_bytes)
-        cell = saved_cells.make_cell(order, Description("", {}, 0.0, graph), settings)
-        wall_clock.check_cells([cell], in_script=True)
 
 
 def check_new_impairment(name: str, before: Impairment, after: Impairment) -> None:
