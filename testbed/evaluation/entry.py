@@ -11,11 +11,12 @@ from typing import Any, NamedTuple
 
 from testbed import spelling
 from testbed.evaluation.evaluation import Evaluation
-from testbed.evaluation.expect import remedy_commands, remedy_text, user_claims
+from testbed.evaluation.expect import user_claims
 from testbed.evaluation.rows import cell_row, cell_summary
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.stored import run_verdicts
 from testbed.records.tables import RunTables
+from testbed.verdicts.advice import remedy_commands, remedy_text
 
 
 class SweepTrial(NamedTuple):

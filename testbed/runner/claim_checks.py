@@ -18,7 +18,6 @@ from testbed.analysis.queries.conditions import Conditions
 from testbed.errors import Notice, UsageError
 from testbed.evaluation.effects.axes import group_by
 from testbed.evaluation.expect import unequal_sides
-from testbed.evaluation.expect.remedy_text import format_settings
 from testbed.evaluation.rows.measurement_checks import depends_on_stopping
 from testbed.evaluation.rows.row_settings import format_value
 from testbed.experiment import Experiment
@@ -37,6 +36,7 @@ from testbed.experiment.probes.protocol_traits import runs_until_quiet
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import RunSettings
 from testbed.runner.stored.repetition import Arguments, format_arguments
+from testbed.verdicts.advice.remedy_text import format_settings
 from testbed.verdicts.bounds.cell_obstacles import find_missing_metric
 from topologies.graph import GraphError
 

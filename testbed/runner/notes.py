@@ -9,7 +9,6 @@ from typing import Any
 from testbed import claims
 from testbed.analysis.queries import cell_conditions, networks, notes, program_runs
 from testbed.analysis.queries.load import loads
-from testbed.evaluation.expect.remedy_commands import shorten_path
 from testbed.evaluation.rows import cell_row, cell_summary, figures, row_settings
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.programs import note_names
@@ -23,6 +22,7 @@ from testbed.spelling import MAX_NAMED
 from testbed.summary.conditions import network_line
 from testbed.summary.notes import Note, make_detail
 from testbed.verdicts import user_protocols
+from testbed.verdicts.advice.remedy_commands import shorten_path
 from testbed.verdicts.selection import MIN_RUNS_PER_CELL
 
 

@@ -14,7 +14,7 @@ from dataclasses import asdict, dataclass, field, fields
 from typing import Any, TypedDict
 
 from testbed.analysis.stats import estimates
-from testbed.verdicts import more_runs_advice
+from testbed.verdicts.advice import more_runs
 
 ALPHA = 0.05
 """The error rate of a family, for wrong support and again for wrong refutation."""
@@ -385,8 +385,8 @@ def _suggest_run_length(finding: Finding, more: int, level: float) -> dict[str, 
     margin = finding.margin
     if margin and isinstance(finding.measured, estimates.Proportion):
         margin = estimates.Interval(max(0.0, margin.low), min(1.0, margin.high))
-    factor = more_runs_advice.choose_factor(finding.runs, more, interval, margin)
-    return more_runs_advice.scale_settings(finding.length, factor)
+    factor = more_runs.choose_factor(finding.runs, more, interval, margin)
+    return more_runs.scale_settings(finding.length, factor)
 
 
 def _advise_on_more_runs(finding: Finding, more: int, needs: Mapping[str, int]) -> str:
@@ -394,7 +394,7 @@ def _advise_on_more_runs(finding: Finding, more: int, needs: Mapping[str, int]) 
     if finding.doubts or finding.remedy:
         return ""
     if finding.length:
-        return more_runs_advice.describe_needed_runs(needs) or (
+        return more_runs.describe_needed_runs(needs) or (
             "the result is too close to the limit to decide"
         )
     if finding.check:  # it pools the runs of all cells, so a count would name no setting

@@ -69,10 +69,10 @@ def show(
     """
     folder, metrics = named_result.find_result(run, results), parse_names(metrics)
     with fast_imports.pause_gc_for_import("pandas"):
-        from testbed.evaluation.expect.remedy_commands import shorten_path
         from testbed.evaluation.stored import result_tables
         from testbed.records import analysis_cache
         from testbed.runner.stored import stored_outcome
+        from testbed.verdicts.advice.remedy_commands import shorten_path
 
     if by:
         if expect or junit:

@@ -1,2 +1,1 @@
-"""Tests a user's claims across cells, and suggests remedies for open ones. Start at
-`user_claims`."""
+"""Tests a user's claims across cells. Start at `user_claims`."""

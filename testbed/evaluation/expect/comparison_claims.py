@@ -25,19 +25,19 @@ from testbed.analysis.stats.ratio_tests import PairTest, Side
 from testbed.evaluation.effects import baseline_choice, chosen_metrics, compared_measures, contrasts
 from testbed.evaluation.effects.axes import BY_PROTOCOL, Grid, TableCell, group_by
 from testbed.evaluation.effects.comparability import EQUIVALENCE_MARGIN, choose_coverage
-from testbed.evaluation.expect import remedy_text, series_obstacles, unequal_sides
-from testbed.evaluation.expect.remedy_text import RemedyWriter
+from testbed.evaluation.expect import series_obstacles, unequal_sides
 from testbed.evaluation.expect.series_obstacles import Evidence
 from testbed.evaluation.rows import cell_row, figures, row_settings, run_kinds
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.cell_summary import CONFIDENCE_LEVEL
 from testbed.experiment.expect.bound import Bound, list_limits
 from testbed.spelling import MAX_NAMED, join_words
-from testbed.verdicts import more_runs_advice
+from testbed.verdicts.advice import more_runs, remedy_text
+from testbed.verdicts.advice.remedies import Change, exceed_recorded_runs
+from testbed.verdicts.advice.remedy_text import RemedyWriter
 from testbed.verdicts.bounds import looks
 from testbed.verdicts.bounds.flaws import IGNORED_RATES, Bias, Flaw
 from testbed.verdicts.bounds.looks import Look
-from testbed.verdicts.bounds.remedies import Change, exceed_recorded_runs
 from testbed.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
 
 _UNDECIDED = PairTest(1.0, 1.0)
@@ -538,12 +538,12 @@ def _choose_more_runs(pairs: Sequence[_Pair], factor: float) -> Change | None:
         gap = max(gaps, key=lambda gap: gap.se)
         half_width = gap.interval(CONFIDENCE_LEVEL).high - gap.value
         needed = (half_width / gap.value) ** 2 if gap.value else math.inf if half_width else 1
-        needed = more_runs_advice.RUN_SAFETY_FACTOR * max(needed, 1)
+        needed = more_runs.RUN_SAFETY_FACTOR * max(needed, 1)
         runs = max(cell.row["runs"] for cell in pair.cells)
         is_narrow = half_width < EQUIVALENCE_MARGIN * factor * pair.ratio.baseline.up.value
         if is_narrow and needed > _MAX_FACTOR and needed * runs > _MAX_RUNS:
             return None
-        wanted = more_runs_advice.scale_settings({"repeats": runs}, min(needed, _MAX_FACTOR))
+        wanted = more_runs.scale_settings({"repeats": runs}, min(needed, _MAX_FACTOR))
         repeats = max(repeats, wanted["repeats"])
     return Change("Add runs", {"repeats": repeats}) if repeats else None
 

@@ -23,15 +23,16 @@ from testbed.analysis.metrics.registry import traits
 from testbed.analysis.stats import growth_tests
 from testbed.analysis.stats.growth_classes import Growth
 from testbed.evaluation.effects.axes import Grid, TableCell, group_by
-from testbed.evaluation.expect import remedy_text, series_obstacles
-from testbed.evaluation.expect.remedy_text import RemedyWriter
+from testbed.evaluation.expect import series_obstacles
 from testbed.evaluation.expect.series_obstacles import Evidence
 from testbed.evaluation.rows import figures, row_settings, run_kinds
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect import growth_laws
-from testbed.verdicts import curves, more_runs_advice
+from testbed.verdicts import curves
+from testbed.verdicts.advice import more_runs, remedy_text
+from testbed.verdicts.advice.remedies import Change
+from testbed.verdicts.advice.remedy_text import RemedyWriter
 from testbed.verdicts.bounds.flaws import Flaw
-from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.verdict import BOUND, INCONCLUSIVE, Curve, Finding, Verdict, decide
 
 
@@ -237,7 +238,7 @@ def _add_runs(rows: Sequence[Row], rate: str, factor: float, uncertain: Sequence
     """Returns the change that multiplies the runs of the `uncertain` sizes by `factor`, and adds
     any sizes that the growth rate still needs."""
     fewest = min(row["runs"] for row in rows if row["nodes"] in uncertain)
-    settings = {"repeats": math.ceil(more_runs_advice.RUN_SAFETY_FACTOR * factor * fewest)}
+    settings = {"repeats": math.ceil(more_runs.RUN_SAFETY_FACTOR * factor * fewest)}
     sizes = [row["nodes"] for row in rows]
     if growth_laws.complete_sizes(sizes, rate) == sizes:
         return Change("Add runs", settings)

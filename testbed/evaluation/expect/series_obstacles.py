@@ -23,9 +23,9 @@ from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.measurement_checks import is_in_seconds, omits_transmission_delay
 from testbed.experiment.expect.bound import Bound, format_expect_argument
 from testbed.experiment.expect.metric_traits import PERCENTILES
+from testbed.verdicts.advice.remedies import Change
 from testbed.verdicts.bounds.flaws import IGNORED_RATES, Flaw
 from testbed.verdicts.bounds.reliability import ENDED_BEFORE_FAULT, explain_unfired_timer
-from testbed.verdicts.bounds.remedies import Change
 
 _DETAILS = (
     "metric",

@@ -24,9 +24,9 @@ from testbed.evaluation.expect.series_obstacles import Evidence
 from testbed.evaluation.rows import figures, load_metric, measurement_checks, row_settings
 from testbed.evaluation.rows.cell_row import Row, has_partial_costs, is_program, is_stream
 from testbed.experiment.expect.bound import Bound
+from testbed.verdicts.advice.remedies import Change, change_metric, find_total_for_rate
 from testbed.verdicts.bounds.censoring import SENDS_TO_ALL
 from testbed.verdicts.bounds.flaws import Bias, Flaw
-from testbed.verdicts.bounds.remedies import Change, change_metric, find_total_for_rate
 
 _WEAKER_CLAIM = "Test a weaker claim, up to the last delivery"
 

@@ -17,8 +17,7 @@ from typing import Any, NamedTuple
 from testbed.analysis.queries import cell_choice
 from testbed.analysis.queries.cell_choice import Configuration, list_configurations
 from testbed.analysis.queries.cell_conditions import read_conditions
-from testbed.evaluation.expect import comparison_claims, growth_claims, remedy_text
-from testbed.evaluation.expect.remedy_text import RemedyWriter
+from testbed.evaluation.expect import comparison_claims, growth_claims
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.cell_summary import summarize_cells
 from testbed.experiment.expect.bound import (
@@ -29,8 +28,10 @@ from testbed.experiment.expect.bound import (
     to_fields,
 )
 from testbed.records.tables import RunTables
+from testbed.verdicts.advice import remedy_text
+from testbed.verdicts.advice.remedies import Change
+from testbed.verdicts.advice.remedy_text import RemedyWriter
 from testbed.verdicts.bounds import thresholds
-from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.verdict import BOUND, Finding, Verdict, decide
 
 

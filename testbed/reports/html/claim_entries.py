@@ -18,7 +18,7 @@ from testbed.reports.html.charts import Strip
 from testbed.reports.terminal.validation_screen import describe_unmet_assumptions
 from testbed.summary.verdicts import standing_lines, wording
 from testbed.summary.verdicts.claim_text import describe_claim
-from testbed.verdicts import more_runs_advice
+from testbed.verdicts.advice import more_runs
 from testbed.verdicts.claim import Part
 from testbed.verdicts.claim_standing import Standing
 from testbed.verdicts.verdict import BOUND, INCONCLUSIVE, NOT_RUN, Verdict
@@ -121,7 +121,7 @@ def _make_claim_entry(result: Standing, left_out: Sequence[str], *, of_script: b
 
 
 def _omit_needed_runs(row: Verdict) -> Verdict:
-    advice = f"; {more_runs_advice.describe_needed_runs(row.needs)}"
+    advice = f"; {more_runs.describe_needed_runs(row.needs)}"
     return replace(row, reasons=tuple(reason.removesuffix(advice) for reason in row.reasons))
 
 

@@ -11,7 +11,6 @@ from rich.box import SIMPLE_HEAD
 from rich.table import Table
 
 from testbed.claims import registry
-from testbed.evaluation.expect import remedy_commands
 from testbed.evaluation.expect.user_claims import is_series_verdict
 from testbed.evaluation.rows import row_settings
 from testbed.evaluation.rows.cell_row import Row
@@ -34,6 +33,7 @@ from testbed.summary.answer.answer import Answer
 from testbed.summary.conditions import changed_settings
 from testbed.summary.notes import Note, list_screen_texts, list_texts
 from testbed.summary.verdicts import standing_lines, wording
+from testbed.verdicts.advice import remedy_commands
 from testbed.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
 
 STYLE = {"holds": "green", "kept": "green", "refuted": "red", "broken": "red", "open": "yellow"}

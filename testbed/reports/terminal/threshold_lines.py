@@ -21,7 +21,7 @@ from testbed.reports.terminal import text_tables
 from testbed.summary.answer import remark_lines
 from testbed.summary.verdicts import claim_text, wording
 from testbed.summary.verdicts.bound_claims import WORST_FIRST, BoundSummary, CellVerdict
-from testbed.verdicts.bounds.advice import TOO_FEW_RUNS
+from testbed.verdicts.advice.limit_advice import TOO_FEW_RUNS
 from testbed.verdicts.verdict import ALPHA, INCONCLUSIVE, NOT_RUN, REFUTED
 
 MAX_LINES = 8

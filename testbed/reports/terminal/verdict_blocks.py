@@ -17,7 +17,6 @@ from typing import NamedTuple
 
 from testbed.errors import UsageError
 from testbed.evaluation.effects.axes import group_by
-from testbed.evaluation.expect import remedy_commands
 from testbed.records import run_directory
 from testbed.reports.terminal import threshold_lines
 from testbed.reports.terminal.console import Terminal
@@ -27,6 +26,7 @@ from testbed.summary.answer.answer import Answer
 from testbed.summary.notes import make_sentences
 from testbed.summary.verdicts import wording
 from testbed.summary.verdicts.claim_text import describe_claim, describe_growth_test
+from testbed.verdicts.advice import remedy_commands
 from testbed.verdicts.verdict import REFUTED, Verdict
 
 _STYLES = {"refuted": "red", "open": "yellow", "holds": "green"}

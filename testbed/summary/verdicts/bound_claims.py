@@ -11,12 +11,12 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from testbed.evaluation.expect import remedy_text
-from testbed.evaluation.expect.remedy_text import describe_bound_remedy
 from testbed.evaluation.rows import row_settings
 from testbed.evaluation.rows.cell_row import Row
 from testbed.summary.verdicts import wording
 from testbed.summary.verdicts.claim_text import format_threshold
+from testbed.verdicts.advice import remedy_text
+from testbed.verdicts.advice.remedy_text import describe_bound_remedy
 from testbed.verdicts.verdict import REFUTED, Verdict
 
 WORST_FIRST = ("refuted", "open", "holds")

@@ -19,7 +19,8 @@ from typing import Any
 from testbed import spelling
 from testbed.claims import registry
 from testbed.summary.verdicts import wording
-from testbed.verdicts import claim_standing, more_runs_advice, size_series
+from testbed.verdicts import claim_standing, size_series
+from testbed.verdicts.advice import more_runs
 from testbed.verdicts.claim import WHOLE_CLAIM
 from testbed.verdicts.claim_standing import Standing
 from testbed.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, Verdict
@@ -276,7 +277,7 @@ def _suggest_more_runs(rows: Sequence[Verdict], *, as_option: bool) -> str:
         for setting, value in row.needs.items():
             needs[setting] = max(value, needs.get(setting, 0))
     if not as_option:
-        return more_runs_advice.describe_needed_runs(needs)
+        return more_runs.describe_needed_runs(needs)
     if needs:
         options = (spelling.choose_spelling(f"--set {k}={n}", f"{k}={n}") for k, n in needs.items())
         return f"add runs: {' '.join(options)}"

@@ -14,7 +14,6 @@ A `Flaw`, defined in `flaws`, is a reason why a figure is unreliable. `cell_obst
 in a cell's settings, and `reliability` finds them in its measurements. `censoring` handles runs
 that ended early, and `timing_errors` handles delays that the testbed added or omitted.
 
-For an open claim, `advice` estimates how many runs are needed, or how long they must be, and
-`remedies` suggests other changes. `claim_scope` records how the figure was measured.
-`cell_evidence` prepares the same information for claims that span several cells.
+`claim_scope` records how the figure was measured. `cell_evidence` prepares the same information for
+claims that span several cells.
 """

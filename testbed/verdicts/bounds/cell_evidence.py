@@ -20,7 +20,8 @@ from testbed.analysis.queries import cell_choice, cell_conditions, host_clock, o
 from testbed.analysis.queries.conditions import Conditions
 from testbed.experiment.expect.bound import has_numeric_limit, read_bounds
 from testbed.records.tables import RunTables
-from testbed.verdicts.bounds import cell_obstacles, claim_scope, reliability, remedies
+from testbed.verdicts.advice import remedies
+from testbed.verdicts.bounds import cell_obstacles, claim_scope, reliability
 from testbed.verdicts.bounds.flaws import Bias, Flaw
 from testbed.verdicts.selection import ComparableRuns, arm_rows
 

@@ -25,13 +25,13 @@ from testbed.experiment.expect.formulas import FormulaError
 from testbed.experiment.expect.metric_traits import CORE_TOTALS
 from testbed.experiment.expect.round_length import depends_on_round
 from testbed.records.tables import RunTables
-from testbed.verdicts.bounds.flaws import Flaw
-from testbed.verdicts.bounds.remedies import (
+from testbed.verdicts.advice.remedies import (
     Change,
     change_metric,
     change_to_per_multicast,
     find_total_for_rate,
 )
+from testbed.verdicts.bounds.flaws import Flaw
 
 _STREAM_METRICS = {
     "rounds_to_all": "t_last",

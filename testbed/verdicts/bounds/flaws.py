@@ -4,7 +4,7 @@ use it."""
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.advice.remedies import Change
 
 
 class Bias(Enum):

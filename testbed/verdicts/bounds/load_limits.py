@@ -23,8 +23,8 @@ from testbed.analysis.stats.estimates import Estimate, Floats
 from testbed.experiment.expect.bound import Bound
 from testbed.records.tables import RunTables
 from testbed.verdicts import load_samples
+from testbed.verdicts.advice.remedies import Change
 from testbed.verdicts.bounds import means, reliability, samples
-from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, Finding
 

@@ -30,16 +30,10 @@ from testbed.analysis.stats.estimates import Estimate, Floats, Interval
 from testbed.experiment.expect.bound import Bound, format_expect_argument, list_limits
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
-from testbed.verdicts.bounds import (
-    advice,
-    censoring,
-    claim_scope,
-    reliability,
-    run_limits,
-    timing_errors,
-)
+from testbed.verdicts.advice import limit_advice
+from testbed.verdicts.advice.remedies import Change, change_metric
+from testbed.verdicts.bounds import censoring, claim_scope, reliability, run_limits, timing_errors
 from testbed.verdicts.bounds.flaws import IGNORED_RATES, Bias, Flaw
-from testbed.verdicts.bounds.remedies import Change, change_metric
 from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, Finding
 
@@ -199,7 +193,7 @@ def check_unfinished_values(
             bias = Bias.UNKNOWN
         yield from reliability.check_unfinished_runs(bound.metric, rows)
     if count := is_short.sum():
-        flaw = advice.explain_early_end(bound, rows[is_short], count, len(rows), tables)
+        flaw = limit_advice.explain_early_end(bound, rows[is_short], count, len(rows), tables)
         yield replace(flaw, bias=bias)
     if rows["faults_unplayed"].any():  # some runs ended before a fault began
         yield Flaw(reliability.ENDED_BEFORE_FAULT, Bias.UNREPRESENTATIVE)
@@ -274,12 +268,14 @@ def evaluate_samples(
     )
     if min(support.p, refutation.p) <= ALPHA:
         return finding, None
-    needed = advice.SAFETY_FACTOR_FOR_MEAN * min(support.needed_samples, refutation.needed_samples)
+    needed = limit_advice.SAFETY_FACTOR_FOR_MEAN * min(
+        support.needed_samples, refutation.needed_samples
+    )
     busiest = highest[highest.mean(axis=1).argmax()]
     if needed > _MAX_RUNS:
-        tie = advice.explain_tie(bound, busiest, cell.cells[0])
+        tie = limit_advice.explain_tie(bound, busiest, cell.cells[0])
         return replace(finding, doubts=(tie.reason,)), tie.remedy
-    return advice.advise_on_mean(finding, bound, cell, busiest, samples.runs, needed)
+    return limit_advice.advise_on_mean(finding, bound, cell, busiest, samples.runs, needed)
 
 
 def _test_limits(

@@ -28,9 +28,9 @@ from testbed.analysis.stats.percentiles import compute_percentile
 from testbed.experiment.expect.bound import Bound, list_limits
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
+from testbed.verdicts.advice.remedies import Change
 from testbed.verdicts.bounds import means, reliability
 from testbed.verdicts.bounds.flaws import IGNORED_RATES, Flaw
-from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, Finding
 

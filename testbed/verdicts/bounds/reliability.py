@@ -29,9 +29,10 @@ from testbed.analysis.queries.load import (
 from testbed.experiment.expect.bound import Bound, format_expect_argument, has_numeric_limit
 from testbed.records.tables import RunTables
 from testbed.verdicts import load_samples
-from testbed.verdicts.bounds import censoring, claim_scope, remedies
+from testbed.verdicts.advice import remedies
+from testbed.verdicts.advice.remedies import Change
+from testbed.verdicts.bounds import censoring, claim_scope
 from testbed.verdicts.bounds.flaws import Bias, Flaw
-from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.user_protocols import list_payload_blocks
 

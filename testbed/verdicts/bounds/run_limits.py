@@ -26,16 +26,10 @@ from testbed.analysis.stats.clustered import estimate_share
 from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.experiment.expect.bound import Bound
 from testbed.records.tables import RunTables
-from testbed.verdicts.bounds import (
-    advice,
-    censoring,
-    claim_scope,
-    reliability,
-    samples,
-    timing_errors,
-)
+from testbed.verdicts.advice import limit_advice
+from testbed.verdicts.advice.remedies import Change
+from testbed.verdicts.bounds import censoring, claim_scope, reliability, samples, timing_errors
 from testbed.verdicts.bounds.flaws import IGNORED_RATES, Flaw
-from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, BOUND, Finding
 
@@ -101,7 +95,7 @@ def evaluate_runs(
     change = next((flaw.remedy for flaw in reversed(flaws) if flaw.remedy), None)
     doubts: tuple[str, ...] = ()
     if is_open and runs.total and not flaws:
-        reason, change = advice.advise_on_fraction(bound, met, draws, cell.runs, conditions)
+        reason, change = limit_advice.advise_on_fraction(bound, met, draws, cell.runs, conditions)
         doubts = (reason,)
 
     # If a cost was not counted until the protocol stopped sending, this says when the count ended.
@@ -175,7 +169,7 @@ def _explain_undecided_runs(
     if runs.too_fast:
         yield IGNORED_RATES
     if ended_early := len(runs.uncertain) - len(runs.lateness_s) - runs.too_fast:
-        yield advice.explain_early_end(bound, runs.uncertain, ended_early, runs.total, tables)
+        yield limit_advice.explain_early_end(bound, runs.uncertain, ended_early, runs.total, tables)
     if len(runs.lateness_s):
         yield Flaw(timing_errors.explain_lateness(bound, runs.lateness_s, runs.with_value, tables))
 

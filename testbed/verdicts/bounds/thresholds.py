@@ -28,8 +28,9 @@ from testbed.experiment.expect.bound import Bound, has_numeric_limit, read_bound
 from testbed.experiment.expect.formulas import FormulaError
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
+from testbed.verdicts.advice import limit_advice
+from testbed.verdicts.advice.remedies import Change, exceed_recorded_runs, serialize_change
 from testbed.verdicts.bounds import (
-    advice,
     cell_obstacles,
     claim_scope,
     load_limits,
@@ -42,7 +43,6 @@ from testbed.verdicts.bounds import (
 )
 from testbed.verdicts.bounds.flaws import Bias, Flaw
 from testbed.verdicts.bounds.looks import Look
-from testbed.verdicts.bounds.remedies import Change, exceed_recorded_runs, serialize_change
 from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import INCONCLUSIVE, Finding, Verdict, decide
 
@@ -148,7 +148,9 @@ def _evaluate_cell(
     if bound.applies_to_mean:
         flaws += means.check_unfinished_values(bound, cell, tables)
     finding, change = _test_with_flaws(bound, cell, tables, flaws, look.alpha)
-    finding = replace(finding, notes=(*finding.notes, *advice.warn_of_percent_as_fraction(bound)))
+    finding = replace(
+        finding, notes=(*finding.notes, *limit_advice.warn_of_percent_as_fraction(bound))
+    )
     # An obstacle prevents a verdict whatever was measured, for example a missing metric.
     if obstacle := cell_obstacles.find_obstacle(bound, tables, index):
         finding = replace(
@@ -164,7 +166,7 @@ def _evaluate_cell(
     if verdict.verdict != INCONCLUSIVE:
         change = None
     elif bound.applies_to_mean and not (change or finding.blocks or finding.doubts):
-        change = advice.suggest_runs_from_interval(verdict)
+        change = limit_advice.suggest_runs_from_interval(verdict)
     # A suggested number of runs must be larger than the number already recorded.
     change = change and exceed_recorded_runs(change, look.runs + look.omitted_runs)
     lacks_runs = verdict.verdict == INCONCLUSIVE and not (flaws or finding.blocks)

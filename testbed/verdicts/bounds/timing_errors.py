@@ -14,7 +14,8 @@ from testbed.analysis import omitted_delay
 from testbed.analysis.queries import polling
 from testbed.experiment.expect.bound import Bound
 from testbed.records.tables import RunTables
-from testbed.verdicts.bounds import advice, censoring
+from testbed.verdicts.advice import limit_advice
+from testbed.verdicts.bounds import censoring
 
 LATENESS_METRICS = {
     "median_stable_latency": "median_stable_lateness",
@@ -64,7 +65,7 @@ def explain_lateness(
     affected, total = len(lateness_s), len(rows)
     if censoring.find_overestimates(bound.metric, rows, tables).any():
         late_runs = rows.loc[lateness_s.index]
-        return advice.explain_early_end(bound, late_runs, affected, total, tables).reason
+        return limit_advice.explain_early_end(bound, late_runs, affected, total, tables).reason
     if bound.metric not in LATENESS_METRICS:
         return (
             f"in {affected} of {total} runs, polling delay may have pushed the time past the "

@@ -17,7 +17,8 @@ from testbed.experiment.expect.bound import Bound
 from testbed.reports.terminal import text_tables
 from testbed.summary.verdicts import wording
 from testbed.summary.verdicts.claim_text import describe_claim
-from testbed.verdicts.bounds import advice, run_limits, thresholds
+from testbed.verdicts.advice import limit_advice
+from testbed.verdicts.bounds import run_limits, thresholds
 from tests import synthetic
 
 QUIET = {"seed": 1, "plots": False, "progress": False}
@@ -113,7 +114,7 @@ def test_a_bound_does_not_hold_by_the_runs_that_finished(tmp_path) -> None:
 def test_runs_needed_gives_the_total_that_would_decide_a_bound(
     kept: tuple[int, int], total: int | None
 ) -> None:
-    assert advice.estimate_needed_runs(Proportion(*kept), 0.95) == total
+    assert limit_advice.estimate_needed_runs(Proportion(*kept), 0.95) == total
 
 
 def test_the_last_line_counts_the_bounds() -> None:

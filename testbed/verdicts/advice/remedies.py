@@ -17,7 +17,7 @@ from testbed.analysis import metrics
 from testbed.analysis.queries.conditions import Conditions
 from testbed.experiment.expect.bound import Bound, format_expect_argument, has_numeric_limit
 from testbed.experiment.plan import void_reasons
-from testbed.verdicts import more_runs_advice
+from testbed.verdicts.advice import more_runs
 
 _SPREAD_ROUNDS = 10
 """Roughly the duration of a multicast. It converts a limit per round into a suggested limit per
@@ -52,9 +52,7 @@ def exceed_recorded_runs(change: Change, recorded: int) -> Change:
     then `--extend` would add none."""
     if not change.only_adds_runs or change.settings["repeats"] > recorded:
         return change
-    more = more_runs_advice.scale_settings(
-        {"repeats": recorded}, more_runs_advice.RUN_SAFETY_FACTOR
-    )
+    more = more_runs.scale_settings({"repeats": recorded}, more_runs.RUN_SAFETY_FACTOR)
     return change._replace(settings=more)
 
 

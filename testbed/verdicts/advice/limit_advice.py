@@ -27,9 +27,9 @@ from testbed.experiment.expect.bound import (
 )
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
-from testbed.verdicts import more_runs_advice
+from testbed.verdicts.advice import more_runs
+from testbed.verdicts.advice.remedies import Change
 from testbed.verdicts.bounds.flaws import Flaw
-from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.selection import ComparableRuns
 from testbed.verdicts.verdict import ALPHA, Finding, Verdict
 
@@ -99,8 +99,8 @@ def _suggest_runs(bound: Bound, met: Proportion, runs: int) -> Change | None:
         return Change("Add runs", {"repeats": math.ceil(needed * runs / met.trials)})
     if needed > _MAX_ADVISED_RUNS_FOR_FRACTION:
         return None
-    factor = more_runs_advice.RUN_SAFETY_FACTOR * needed / met.trials
-    return Change("Add runs", more_runs_advice.scale_settings({"repeats": runs}, factor))
+    factor = more_runs.RUN_SAFETY_FACTOR * needed / met.trials
+    return Change("Add runs", more_runs.scale_settings({"repeats": runs}, factor))
 
 
 def _suggest_starts(
@@ -130,13 +130,13 @@ def advise_on_mean(
     `needed` would decide it. Also returns the change that adds them; None if they are too many."""
     samples = len(values)
     factor = max(needed / samples, SAFETY_FACTOR_FOR_MEAN)
-    total = more_runs_advice.scale_settings({"repeats": cell.runs}, factor)
+    total = more_runs.scale_settings({"repeats": cell.runs}, factor)
     sample, enough = f"{runs:,} {'runs' if runs > 1 else 'run'}", f"{total['repeats']:,}"
     change = Change("Add runs", total)
     if samples < runs:
         sample += f" in {samples:,} {'batches' if samples > 1 else 'batch'}"
     if samples < runs and not fault_draws.is_program_start(cell.cells[0]):
-        sequential = more_runs_advice.scale_settings({"repeats": samples}, factor)
+        sequential = more_runs.scale_settings({"repeats": samples}, factor)
         enough = f"{sequential['repeats']:,} sequential runs"
         change = Change("Run them sequentially", {"concurrent": 1, **sequential})
     goal = (
@@ -185,10 +185,8 @@ def suggest_runs_from_interval(verdict: Verdict) -> Change | None:
     if verdict.needs:
         return Change("Add runs", {"repeats": verdict.needs["repeats"]})
     interval = Interval(verdict.low, verdict.high)
-    factor = more_runs_advice.choose_factor(
-        verdict.runs, verdict.more_runs, interval, verdict.margin
-    )
-    settings = more_runs_advice.scale_settings({"repeats": verdict.runs}, factor)
+    factor = more_runs.choose_factor(verdict.runs, verdict.more_runs, interval, verdict.margin)
+    settings = more_runs.scale_settings({"repeats": verdict.runs}, factor)
     return Change("Add runs", settings) if settings else None
 
 

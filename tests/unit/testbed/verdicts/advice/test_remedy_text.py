@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from testbed.evaluation.expect.remedy_text import describe_remedy
-from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.advice.remedies import Change
+from testbed.verdicts.advice.remedy_text import describe_remedy
 
 
 def test_a_script_is_advised_to_wait_instead_of_setting_a_time_limit() -> None:

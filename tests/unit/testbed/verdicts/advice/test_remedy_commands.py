@@ -16,8 +16,8 @@ from testbed.experiment.expect.bound import Bound
 from testbed.experiment.plan import void_reasons
 from testbed.experiment.plan.batches import batches
 from testbed.runner.simulation import events
+from testbed.verdicts.advice.remedies import change_to_per_multicast
 from testbed.verdicts.bounds import samples
-from testbed.verdicts.bounds.remedies import change_to_per_multicast
 from testbed.verdicts.selection import arm_rows
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]

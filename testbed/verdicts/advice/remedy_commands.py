@@ -18,18 +18,18 @@ from pathlib import Path
 from typing import Any
 
 from testbed import spelling
-from testbed.evaluation.expect.remedy_text import (
-    describe_remedy,
-    has_size_in_parameters,
-    merge_sizes,
-)
-from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect import claim_parser
 from testbed.experiment.expect.bound import Bound, count_needed_runs, read_bounds
 from testbed.experiment.expect.metric_traits import fit_metric
 from testbed.experiment.sources import FOLDER, PLACEHOLDER, has_digest
 from testbed.records import origin
-from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.advice.remedies import Change
+from testbed.verdicts.advice.remedy_text import (
+    Row,
+    describe_remedy,
+    has_size_in_parameters,
+    merge_sizes,
+)
 from testbed.verdicts.claim_standing import IS_OPEN, Standing
 
 _OF_SATURATED_RUNS = ("kind", "sources", "rounds", "warmup_rounds")

@@ -13,15 +13,14 @@ from dataclasses import replace
 from typing import Any
 
 from testbed import spelling
-from testbed.evaluation.effects.axes import group_by
-from testbed.evaluation.rows.cell_row import Row
-from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.advice.remedies import Change
 from testbed.verdicts.verdict import INCONCLUSIVE, Verdict
 
 _METHODS = {"core_load": "measure_load", "latency": "measure_spread"}
 """For each built-in experiment, the method that a script calls to take the same measurement."""
 
-
+type Row = Mapping[str, Any]
+"""A row of the results table."""
 RemedyWriter = Callable[[Change, Sequence[Row]], str]
 """A function that describes a change to the cells with these rows, as a remedy."""
 
@@ -77,12 +76,10 @@ def add_bound_remedies(
     """Returns the verdicts with a remedy added to each open one. Verdicts on the same bound share
     one remedy, which covers all their cells."""
     # A verdict's `part` names its bound, and its `details` have one entry per cell.
-    remedies = {
-        same_bound[0].part: describe_bound_remedy(
-            [cell for verdict in same_bound for cell in verdict.details], rows, advise
-        )
-        for same_bound in group_by(verdicts, lambda verdict: verdict.part)
-    }
+    cells: dict[str, list[Mapping[str, Any]]] = {}
+    for verdict in verdicts:
+        cells.setdefault(verdict.part, []).extend(verdict.details)
+    remedies = {part: describe_bound_remedy(each, rows, advise) for part, each in cells.items()}
     return [
         replace(each, remedy=remedies[each.part]) if each.verdict == INCONCLUSIVE else each
         for each in verdicts
