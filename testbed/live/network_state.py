@@ -28,8 +28,8 @@ from testbed.live import virtual_time
 from testbed.live.impairments import DirectionFilter, LinkImpairments
 from testbed.live.layout import get_peer_node, read_layout, select_routers
 from testbed.live.saving.description import Origin
+from topologies.formats.link_keywords import convert_keywords
 from topologies.graph import GraphError, Impairment
-from topologies.links.netem_options import convert_tclink_options
 from topologies.model import link_levels
 lazy from testbed.live.monitor import Monitor
 
@@ -158,7 +158,7 @@ class NetworkState:
             key = min(unknown)
             raise UsageError(f"{intf}: no option {key}; {suggest_names(key, tclinks.OPTIONS)}")
         with as_usage_error():
-            impairment = convert_tclink_options(options)
+            impairment = convert_keywords(options)
         if self.links.clock == "skip":
             for port in ports.values():
                 virtual_time.check_new_impairment(str(intf), port.impairment, impairment)

@@ -62,6 +62,27 @@ def format_tclink_options(options: Mapping[str, Any]) -> list[str]:
     return words
 
 
+def format_loss(impairment: Impairment) -> list[str]:
+    """Returns the words of netem for the loss of an impairment, with its bursts."""
+    words, ratios = ["loss"], [impairment.loss_ratio]
+    if impairment.burst_packets is not None:
+        words.append("gemodel")
+        ratios = [*impairment.transition_probabilities]
+        ratios += [impairment.bad_loss_ratio, impairment.good_loss_ratio]
+    return [*words, *(f"{ratio * 100:.12g}%" for ratio in ratios)] if impairment.loss_ratio else []
+
+
+def format_further_options(impairment: Impairment) -> list[str]:
+    """Returns the words of netem for the fields that a `TCLink` of Mininet lacks, except bursts."""
+    words = []
+    if impairment.jitter_distribution != "uniform":
+        words += ["distribution", impairment.jitter_distribution]
+    for name in ("reorder", "duplicate", "corrupt"):
+        if ratio := getattr(impairment, f"{name}_ratio"):
+            words += [name, f"{ratio * 100:.12g}%"]
+    return words
+
+
 def parse(words: Sequence[str], before: Impairment = PERFECT) -> Impairment:
     """Returns the impairment that the words after `netem` describe. Raises GraphError for words
     that no impairment can stand for.

@@ -16,6 +16,7 @@ from testbed.emulator.network.links import Link
 from testbed.emulator.network.nat import NAT
 from testbed.emulator.network.nodes import CPULimitedHost
 from testbed.emulator.network.tclinks import OPTIONS, CabledLink, TCIntf, TCLink
+from topologies.formats.link_keywords import is_misspelled
 
 _OURS = {
     mininet.link.TCLink: TCLink,
@@ -62,8 +63,10 @@ def resolve_link_class(cls: Any, params: dict[str, Any]) -> tuple[Any, dict[str,
         name: resolve_class(params[name]) for name in ("intf", "cls1", "cls2") if params.get(name)
     }
     interface = next(filter(_is_tc_interface, own.values()), None)
-    given = {*params, *(params.get("params1") or ()), *(params.get("params2") or ())}
-    if cls in (Link, CabledLink, mininet.link.Link) and (interface or given & OPTIONS):
+    given = {**params, **dict(params.get("params1") or ()), **dict(params.get("params2") or ())}
+    # A TCLink leaves no interfaces behind when it rejects a keyword.
+    is_impaired = given.keys() & OPTIONS or any(map(is_misspelled, given, given.values()))
+    if cls in (Link, CabledLink, mininet.link.Link) and (interface or is_impaired):
         cls = TCLink
     cls = resolve_class(cls)
     if isinstance(cls, type) and not issubclass(cls, TCLink):

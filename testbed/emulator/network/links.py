@@ -5,8 +5,10 @@ found through the pid of its shell.
 """
 
 import errno
+import inspect
 import os
 import time
+import traceback
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
@@ -19,8 +21,10 @@ from testbed.emulator.network import cleanup, refused_values
 from testbed.emulator.network.nodes import Node, open_node_netns
 from testbed.emulator.routing import dropped_entries
 from testbed.errors import TestbedError, UsageError
-from topologies.formats import spellings
+from topologies.formats import link_keywords, spellings
+from topologies.links.impairments import FIELDS
 from topologies.model.checks import NAME_LENGTH
+from topologies.model.errors import GraphError
 
 _SETTLED_S = 10.0
 
@@ -68,7 +72,6 @@ class Intf(mininet.link.Intf):
     setup: Sequence[Request] = ()
     has_fixed_addresses = False
     """Whether the static routes and ARP entries of a graph depend on its addresses."""
-    _TC_OPTIONS = frozenset({"bw", "delay", "jitter", "loss", "max_queue_size"})
     apply_tc_options: Callable[[Intf, dict[str, Any]], None] | None = None
     """Applies or refuses the options of a TCLink. A live network sets it."""
 
@@ -84,15 +87,27 @@ class Intf(mininet.link.Intf):
     def config(self, *args: Any, **params: Any) -> Any:
         """Configures the interface as Mininet does, but does not silently ignore the options of a
         TCLink."""
-        options = {
-            key: params[key] for key in sorted(self._TC_OPTIONS) if params.get(key) is not None
-        }
+        taken = self.check_keywords(params)
+        options = sorted(key for key in link_keywords.OPTIONS if params.get(key) is not None)
+        # As in Mininet, a link of a plain class ignores Mininet's options while it is being made.
+        is_made = getattr(self.link, "made", False)
         if options and self.apply_tc_options:
             self.apply_tc_options(self, params)
-        elif options and getattr(self.link, "made", False):
+        elif options and (is_made or not FIELDS.isdisjoint({*options} - taken)):
             names = ", ".join(options)
             raise UsageError(f"{self}: does not support {names}; create its link with cls=TCLink")
         return super().config(*args, **params)
+
+    def check_keywords(self, params: dict[str, Any]) -> set[str]:
+        """Raises UsageError for a keyword that seems to impair the link, but that nothing reads.
+        Returns the names that the user's classes of this interface and its link may read."""
+        taken = _list_names_in_user_classes(self) | _list_names_in_user_classes(self.link)
+        taken |= _list_strings_in_link_factories()
+        try:
+            link_keywords.check_keywords(params, taken)
+        except GraphError as error:
+            raise UsageError(f"{self}: {error}") from None
+        return taken
 
     def ifconfig(self, *args: str) -> str:
         """Runs ifconfig on the interface; `up` and `down` go over netlink instead."""
@@ -194,6 +209,30 @@ class Intf(mininet.link.Intf):
                 raise
             return "MISSING"
         return "OK"
+
+
+def _list_names_in_user_classes(instance: object) -> set[str]:
+    """Returns the variables and strings in the methods that a user has written for an object."""
+    names: set[str] = set()
+    for kind in type(instance).__mro__:
+        if kind.__module__.startswith(("builtins", "mininet.", "testbed.")):
+            continue
+        for method in filter(inspect.isfunction, vars(kind).values()):
+            code = method.__code__
+            names.update(code.co_varnames, (each for each in code.co_consts if type(each) is str))
+    return names
+
+
+def _list_strings_in_link_factories() -> set[str]:
+    """Returns the strings in the functions that Mininet's `addLink` is calling to make a link."""
+    strings: set[str] = set()
+    for frame, _ in traceback.walk_stack(inspect.currentframe()):
+        module = frame.f_globals.get("__name__", "")
+        if frame.f_code.co_qualname == "Mininet.addLink" and module == "mininet.net":
+            return strings
+        if not module.startswith(("mininet.", "testbed.")):
+            strings.update(each for each in frame.f_code.co_consts if type(each) is str)
+    return set()
 
 
 def cut_to_mtu(intf: Any) -> None:

@@ -18,12 +18,13 @@ from testbed.emulator.network.impaired_links import Cable, Plug
 from testbed.emulator.network.links import Intf, Link, check_name
 from testbed.emulator.network.nodes import open_node_netns
 from testbed.errors import ShapingError, UsageError
+from topologies.formats import link_keywords
 from topologies.formats.spellings import parse_link_mac
-from topologies.links.impairments import PERFECT
-from topologies.links.netem_options import convert_tclink_options, format_tclink_options
+from topologies.links import netem_options
+from topologies.links.impairments import FIELDS, PERFECT
 from topologies.model.errors import GraphError
 
-OPTIONS = Intf._TC_OPTIONS
+OPTIONS = link_keywords.OPTIONS
 """The options that make a plain link a TCLink."""
 
 _HOW = ("speedup", "use_hfsc", "use_tbf", "latency_ms", "enable_ecn", "enable_red")
@@ -55,25 +56,32 @@ class TCIntf(Intf, mininet.link.TCIntf):
 
         `bw` is in Mbit/s, `loss` in percent, `delay` and `jitter` are times like "10ms".
         `max_queue_size` is the number of packets that wait for the bandwidth, or, without `bw`,
-        for the end of their delay. Raises UsageError for an impossible value, and ShapingError if
-        the kernel does not apply it.
+        for the end of their delay. The fields of `Impairment`, such as `loss_ratio`, work too.
+        Raises UsageError for an impossible value, and ShapingError if the kernel does not apply it.
         """
+        self.check_keywords(params)
         cable = getattr(self.link, "cable", None)
         if cable and self._side is None:
             self._side = cable.side(self.name, self.node)
         how = {name: params.pop(name) for name in _HOW if name in params}
+        fields = {name: params.pop(name) for name in FIELDS if params.get(name) is not None}
         gro = not params.pop("disable_gro", not gro)
         results = mininet.link.Intf.config(self, **params)
         if (gro, txo, rxo) != (False, True, True):
             self._set_offloading(gro=gro, tx=txo, rx=rxo)
-        if all(each is None for each in (bw, delay, jitter, loss, max_queue_size)):
+        if not fields and all(each is None for each in (bw, delay, jitter, loss, max_queue_size)):
             return results
-        options = {"loss": loss, "delay": delay, "jitter": jitter}
+        options: dict[str, Any] = {"bw": bw, "loss": loss, "delay": delay, "jitter": jitter}
+        options |= {"max_queue_size": max_queue_size, **fields}
         try:
-            bw = convert_tclink_options({"bw": bw}).rate_mbit
-            if bw is None and delay:
-                options["max_queue_size"] = max_queue_size
-            impairment = convert_tclink_options(options)
+            options = link_keywords.translate_fields(options)
+            bw = netem_options.convert_tclink_options({"bw": options["bw"]}).rate_mbit
+            max_queue_size = options["max_queue_size"]
+            # The cable has no limiter, and a queue only if the interface has none.
+            of_cable = options | {"bw": None, "rate_mbit": None}
+            if bw is not None or not options["delay"]:
+                of_cable |= {"max_queue_size": None, "queue_packets": None}
+            impairment = link_keywords.convert_keywords(of_cable)
         except GraphError as error:
             raise UsageError(f"{self}: {error}") from error
         queue = None if max_queue_size is None else int(max_queue_size)
@@ -87,7 +95,9 @@ class TCIntf(Intf, mininet.link.TCIntf):
         parent = self._limit_bandwidth(bw, queue, how)
         if cable:
             cable.impair(self._side, impairment)
-            words = format_tclink_options({**options, "max_queue_size": queue or None})
+            words = netem_options.format_tclink_options(options | {"max_queue_size": queue or None})
+            if fields:
+                words += netem_options.format_further_options(impairment)
             cable.as_netem[self._side] = words and [*f"{parent} handle 10: netem".split(), *words]
         elif not impairment.perfect:
             raise ShapingError(

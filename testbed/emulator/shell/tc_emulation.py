@@ -208,8 +208,7 @@ class Device:
         if self.cable and (queue := self.cable.as_netem.pop(self._side, None)):
             if "loss" in queue:  # `set_loss` may have changed it since
                 del queue[queue.index("loss") : queue.index("loss") + 2]
-            if loss_ratio := self.cable.impairment(self._side).loss_ratio:
-                queue += ["loss", f"{loss_ratio * 100:.12g}%"]
+            queue += netem_options.format_loss(self.cable.impairment(self._side))
             status, _, complaint = self._change(["qdisc", "replace", "dev", self.name, *queue])
             if status:
                 raise ShapingError(f"{self.name}: {' '.join(queue)}: {complaint.strip()}")

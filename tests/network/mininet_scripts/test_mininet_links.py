@@ -27,6 +27,7 @@ from testbed.emulator.network import Network, TCIntf, TCLink
 from testbed.errors import ShapingError, UsageError
 from tests.lateness import assert_in_time
 from tests.network.mininets import running_shells, single
+from topologies.graph import Impairment
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
@@ -297,3 +298,58 @@ def test_a_stopped_network_leaves_no_process_and_no_descriptor() -> None:
         assert running_shells(net) > 0
     assert running_shells(net) == 0
     assert len(os.listdir("/proc/self/fd")) == before
+
+
+def test_the_fields_of_an_impairment_work_as_keywords() -> None:
+    with pair(loss_ratio=1.0) as net:
+        assert not arrives(net, "h1", "h2")
+        net["h1"].intf().config(loss_ratio=0)
+        assert arrives(net, "h1", "h2")
+        net["h1"].intf().config(delay_ms=5, rate_mbit=10, queue_packets=20, duplicate_ratio=0.5)
+        assert net.links[0].cable.impairment(0) == Impairment(delay_ms=5, duplicate_ratio=0.5)
+        queues = net["h1"].cmd("tc class show dev h1-eth0; tc qdisc show dev h1-eth0")
+        assert "rate 10Mbit" in queues and "limit 20p" in queues
+
+
+class _Satellite(stock.TCLink):
+    def __init__(self, *args: Any, orbit_delay_ms: float, **params: Any) -> None:
+        super().__init__(*args, delay=f"{orbit_delay_ms}ms", **params)
+
+
+class _Radio(stock.TCIntf):
+    def config(self, **params: Any) -> Any:
+        return super().config(**params | {"loss": params.get("fade_loss")})
+
+
+def _make_link(*nodes: Any, **params: Any) -> Any:
+    return TCLink(*nodes, bw=params.get("capacity"), **params)
+
+
+@pytest.mark.parametrize(
+    "keywords",
+    [
+        {"bw": 10, "use_tbf": True, "latency_ms": 50, "speedup": 0},
+        {"cls": _Satellite, "orbit_delay_ms": 1},
+        {"intf": _Radio, "fade_loss": 0.001},
+        {"weight": 3, "label": "lossy", "length_km": 40, "bitrate_label": "fast", "lossless": True},
+        {"cls": _make_link, "capacity": 10},
+    ],
+    ids=["Mininet's", "link class", "interface class", "notes", "function"],
+)
+def test_a_keyword_that_something_takes_or_that_names_no_impairment_passes(keywords) -> None:
+    with pair(**keywords) as net:
+        assert net.links[0].intf1.isUp()
+
+
+@pytest.mark.parametrize(
+    "keywords",
+    [{"latency": "5ms"}, {"params2": {"lossrate": 5}}, {"bw": 1, "max_queue": 10}],
+    ids=["latency", "lossrate", "max_queue"],
+)
+def test_an_impairment_under_an_unknown_name_is_rejected(keywords, request) -> None:
+    net = Network()
+    one, other = net.addHost("h1"), net.addHost("h2")
+    with pytest.raises(UsageError, match=f"{request.node.callspec.id}=.* use loss_ratio, delay_ms"):
+        net.addLink(one, other, **keywords)
+    assert not one.intfs and not other.intfs
+    net.stop()

@@ -373,6 +373,13 @@ def test_a_script_s_own_module_wins_over_ours(module, shell, read):
 
 
 @pytest.mark.long
+def test_the_fields_of_an_impairment_are_taken(read):
+    graph, _ = read(LAN % "loss_ratio=0.2, burst_packets=4, delay_ms=5, queue_packets=30")
+    wanted = Impairment(loss_ratio=0.2, burst_packets=4, delay_ms=5, queue_packets=30)
+    assert graph.hosts[0].send == wanted
+
+
+@pytest.mark.long
 def test_numbers_that_mininet_takes_are_taken(read):
     graph, _ = read(LAN % "loss=0.00005, delay='10MS', jitter='5.ms', bw=0, max_queue_size=88.2")
     wanted = Impairment(loss_ratio=0.00005 / 100, delay_ms=10, jitter_ms=5, queue_packets=88)

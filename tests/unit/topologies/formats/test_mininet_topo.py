@@ -267,3 +267,27 @@ def test_a_lan_stays_one_unless_a_setting_needs_its_link(settings: Any) -> None:
     assert (
         build_script(extract_wiring(campus()), **settings).routers == read(campus(), "mine").routers
     )
+
+
+def read_link(**keywords: Any) -> Impairment:
+    topo = Topo()
+    topo.addLink(topo.addHost("h1"), topo.addHost("h2"), **keywords)
+    return extract_wiring(topo).wires[0].a.out
+
+
+def test_a_link_of_a_topo_takes_the_fields_of_an_impairment() -> None:
+    fields = {"loss_ratio": 0.07, "burst_packets": 4, "delay_ms": 0.5, "queue_packets": 9}
+    assert read_link(bw=10, loss=7, **fields) == Impairment(rate_mbit=10, **fields)
+
+
+@pytest.mark.parametrize(
+    ("keywords", "error"),
+    [
+        ({"bandwidth": 10}, "h1-h2: bandwidth=10: links have no such option"),
+        ({"loss": 5, "loss_ratio": 0.5}, "loss=5 contradicts loss_ratio=0.5"),
+        ({"loss_ratio": 20}, "loss_ratio = 20.*0.5 means 50%"),
+    ],
+)
+def test_a_wrong_keyword_of_a_link_is_rejected(keywords: dict[str, Any], error: str) -> None:
+    with pytest.raises(GraphError, match=error):
+        read_link(**keywords)
