@@ -1,8 +1,9 @@
 """Warnings for the author of a script. Each one points at the script's own line."""
 
 import contextlib
+import inspect
 import os
-import sys
+import traceback
 import warnings
 from collections.abc import Iterator
 from typing import Any
@@ -22,12 +23,10 @@ def warn(text: str) -> None:
 def point_at_script() -> Iterator[None]:
     """Shows each `Notice` of the block at the script's line. The other packages attribute theirs
     to their own code, whose file names and source lines mean nothing to the user."""
-    frame = sys._getframe()
-    while frame.f_back and frame.f_code.co_filename.startswith(
-        (_TESTBED_FOLDER, contextlib.__file__)
-    ):
-        frame = frame.f_back
-    script_line = frame.f_code.co_filename, frame.f_lineno
+    for frame, line in traceback.walk_stack(inspect.currentframe()):
+        script_line = frame.f_code.co_filename, line
+        if not script_line[0].startswith((_TESTBED_FOLDER, contextlib.__file__)):
+            break
     show = warnings.showwarning
 
     def show_at_script(message: Warning | str, category: type[Warning], *place: Any) -> None:
