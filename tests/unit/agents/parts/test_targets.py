@@ -25,13 +25,14 @@ def test_all_of_the_rest_can_be_drawn(without: range) -> None:
     assert sorted(drawn) == [n for n in range(10) if n not in without]
 
 
-def test_replacement_may_repeat_and_its_absence_never_does() -> None:
+@pytest.mark.parametrize("count", [2, 3])
+def test_replacement_may_repeat_and_its_absence_never_does(count: int) -> None:
     rng = Random(2)
     group, me = range(4), range(1, 2)
-    with_ = [pick_many(rng, group, me, 3, replacement=True) for _ in range(200)]
-    without = [pick_many(rng, group, me, 3, replacement=False) for _ in range(200)]
-    assert any(len(set(drawn)) < 3 for drawn in with_)
-    assert all(len(set(drawn)) == 3 for drawn in without)
+    with_ = [pick_many(rng, group, me, count, replacement=True) for _ in range(200)]
+    without = [pick_many(rng, group, me, count, replacement=False) for _ in range(200)]
+    assert any(len(set(drawn)) < count for drawn in with_)
+    assert all(len(set(drawn)) == count for drawn in without)
 
 
 def test_draws_without_replacement_are_uniform_in_every_place() -> None:

@@ -55,3 +55,12 @@ def test_places_without_a_counter_are_unknown() -> None:
     assert amounts["r0", "r0"] == [10, 1000, 0, 0, 0, 0]
     assert amounts["r1", "r1"] == [10, 1000, 0, 0, -1, -1]
     assert amounts["r2", "r2"] == amounts["r0", "r2"] == amounts["r2", "r0"] == [-1] * 6
+
+
+def test_snapshots_at_the_same_virtual_time_are_a_nanosecond_apart() -> None:
+    traffic = rows.tabulate_total(make_load(0), make_load(4), busy_ns=0)
+    assert sum_core(traffic) == [(0, 0), (1, 4)]
+
+
+def test_a_point_of_the_series_has_only_the_core_by_default() -> None:
+    assert rows.sum_load(5, make_load(3)) == (5, 3, 300, None)

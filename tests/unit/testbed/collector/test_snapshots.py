@@ -1,7 +1,10 @@
 """A run's load in a snapshot."""
 
-from testbed.collector.snapshots import Load, Snapshot
+from dataclasses import replace
+
+from testbed.collector.snapshots import Load, Snapshot, list_core_routers
 from tests.unit.testbed.collector.counts import CONTROL, DATA, GRAPH, cross, make_snapshot
+from topologies import catalog
 
 
 def test_each_run_has_its_own_load() -> None:
@@ -30,3 +33,14 @@ def test_routers_and_links_have_their_data_and_control_packets() -> None:
 
 def test_a_snapshot_has_the_time_of_its_first_reading() -> None:
     assert make_snapshot({}, (5, 7, 9)).time_ns == 5
+
+
+def test_a_router_that_was_not_read_adds_nothing() -> None:
+    assert Load(Snapshot(GRAPH, {}), 1).core == []
+
+
+def test_the_core_is_read_with_the_routers_that_may_return_packets_to_it() -> None:
+    assert list_core_routers(GRAPH) == ["r0"]
+    fabric = catalog.build("leaf_spine", leaves=2)
+    assert list_core_routers(fabric) == ["spine1", "spine2", "leaf1", "leaf2"]
+    assert list_core_routers(replace(GRAPH, core_routers=())) == ["r0"]

@@ -1,248 +1,191 @@
-"""The load of every router and link, from simulated runs to metrics, bounds and the claim."""
+"""The tables `counters`, `routers` and `links`, from counts made by hand."""
 
+import math
 from dataclasses import replace
+from types import SimpleNamespace
 
+import numpy as np
 import pytest
 
-import testbed
-from testbed import claims, experiment
-from testbed.errors import Notice, UsageError
+from testbed.experiment import Cell
+from testbed.experiment.settings import RunSettings
 from testbed.records import loads
 from testbed.records.fidelity.packet_counts import Count
-from testbed.reports.terminal import text_tables
-from testbed.verdicts.verdict import VERIFIED
-from tests import meshes
+from testbed.records.loads import Measurement
 from topologies import catalog
 
 pytestmark = pytest.mark.long
 
-RING = """
-from topologies.graph import Edge, Impairment, Mesh, Router, topology
-
-@topology
-def build():
-    delays = {"AB": 2, "BC": 3, "CD": 4, "DA": 6, "CE": 1}
-    edges = [Edge(*ends, Impairment(delay_ms=ms)) for ends, ms in delays.items()]
-    return Mesh([Router(name, label=name + "town") for name in "ABCDE"], edges)
-"""
-FILE = """
-[grid]
-protocol = "push"
-topology = "./towns.py"
-nodes = 20
-[protocol.push]
-fan_out = 2
-retention = "forever"
-[run]
-round_s = 0.2
-"""
-SATURATED = 'kind = "saturated"\nsources = "all"\nconcurrent = 5\nrounds = 300\n'
-DOWN = '[[faults]]\nkind = "link_down"\nat_s = 0\n'
+DATA, CONTROL = 1, 2
+TWO_SUBNETS = catalog.build("two_subnets", hosts=4)
 
 
-@pytest.fixture
-def written(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "towns.py").write_text(RING)
-
-    def write(more):
-        (tmp_path / "mine.toml").write_text(FILE + more)
-        return "./mine.toml"
-
-    return write
+def make_cell(topology: str = "two_subnets", nodes: int = 4, **parameters: object) -> Cell:
+    parameters = catalog.fill(topology, parameters, only_used=True)
+    options = {"retention": "forever"}
+    return Cell(0, "push", "push", options, topology, parameters, nodes, 0.0, "free", RunSettings())
 
 
-@pytest.fixture
-def simulate(written):
-    quiet = {"seed": 1, "plots": False, "progress": False}
-    return lambda more="", **given: testbed.simulate(written(more), **quiet, **given)
-
-
-def per_link(result):
-    return result.links.groupby("link")["packets_per_round"].sum().to_dict()
-
-
-def sends(result):
-    return result.events[result.events["event"] == "send"]
-
-
-@pytest.mark.thorough
-@pytest.mark.parametrize("kind", ["", 'kind = "stream"\nmessages = 2\n'])
-def test_every_count_of_a_fat_tree_equals_the_prediction_from_the_traces(simulate, kind):
-    result = simulate(kind, protocols="push_pull", topology="fat_tree", nodes=16, repeats=21)
-    graph, sent = catalog.build("fat_tree", hosts=16), sends(result)
-    data = sent["type"].isin(result.tables.manifest["data_types"])
-    assert 0 < data.mean() < 1
-    assert meshes.counted(result.tables, "data_packets") == meshes.loads(graph, sent[data])
-    assert meshes.counted(result.tables, "control_packets") == meshes.loads(graph, sent[~data])
-    up = result.access_links.iloc[::2]
-    assert [*up["packets"]] == [*sent.groupby("host").size()]
-    assert up["bytes"].sum() == result.routers["bytes"].sum() - result.links["bytes"].sum()
-
-
-@pytest.mark.thorough
-def test_the_busiest_router_and_link_are_named_and_bounded(simulate):
-    bounds = "busiest_link_packets_per_round.most = 15\nbusiest_router_packets_per_round.most = 30"
-    result = simulate(f"{SATURATED}[expect]\n{bounds}")
-    right = {"A-B": 10.11, "A-D": 3.37, "B-C": 16.84, "C-D": 10.11, "C-E": 13.47}
-    assert per_link(result) == pytest.approx(right, abs=0.6)
-    assert result.remarks[-1].endswith("router was Ctown, and the busiest link was Btown-Ctown.")
-    (row,) = result.summary
-    assert row["busiest_link_packets_per_round"]["mean"] == pytest.approx(per_link(result)["B-C"])
-    assert [row.verdict for row in result.verdicts] == ["refuted", VERIFIED]
-
-
-@pytest.mark.ci_cases(1)
-@pytest.mark.parametrize("kind", ["", SATURATED, 'kind = "stream"\nmessages = 2\n'])
-def test_a_network_without_a_core_has_no_figure_of_the_core(simulate, kind, tmp_path):
-    (tmp_path / "regions.csv").write_text("rtt_ms,a,b,c\na,2,8,6\nb,8,2,4\nc,6,4,2\n")
-    repeats = None if kind == SATURATED else 2
-    (row,) = simulate(kind, repeats=repeats, topology="./regions.csv").summary
-    assert [name for name in row if "core" in name] == []
-
-
-def test_a_core_of_several_routers_is_called_so(simulate):
-    result = simulate(SATURATED.replace("300", "5"), topology="fat_tree")
-    assert result.headline.endswith("through the core routers together (95% CI 28 to 34).")
-    assert result.remarks[-1].startswith("The busiest router")
-    assert "traffic" not in [
-        column.head for column in text_tables.make_result_columns(result.summary)
+def test_a_router_has_all_that_it_forwards_and_a_link_what_is_forwarded_to_it() -> None:
+    counts = [
+        Count("r1", "s1", "s1", DATA, 1, 100),
+        Count("r1", "s1", "up", DATA, 2, 200),
+        Count("r1", "s1", "up", CONTROL, 4, 160),
+        Count("r0", "r1", "r2", CONTROL, 3, 120),
     ]
+    summed = loads.sum_traffic_counts(TWO_SUBNETS, counts, {DATA}, with_own=True)
+    assert dict(zip(TWO_SUBNETS.places, summed.tolist(), strict=True)) == {
+        ("r0", "r0"): [0, 0, 3, 120, 0, 0],
+        ("r1", "r1"): [3, 300, 4, 160, 0, 0],
+        ("r2", "r2"): [0] * 6,
+        ("r0", "r1"): [0] * 6,
+        ("r1", "r0"): [2, 200, 4, 160, 6, 360],
+        ("r0", "r2"): [0, 0, 3, 120, 0, 0],
+        ("r2", "r0"): [0] * 6,
+    }
+    assert summed.dtype == np.int64
+    assert loads.sum_traffic_counts(TWO_SUBNETS, counts, {DATA}).tolist() == summed[:, :4].tolist()
 
 
-def test_a_switch_is_not_called_a_router(simulate, tmp_path):
-    (tmp_path / "towns.py").write_text(RING.replace("label=", "switch=True, label="))
-    assert "The busiest switch was" in simulate(repeats=2).remarks[-1]
-
-
-def test_hyphenated_labels_stay_apart_and_no_idle_link_is_the_busiest(simulate, tmp_path):
-    (tmp_path / "two.csv").write_text("rtt_ms,eu-1,us-1\neu-1,2,80\nus-1,80,2\n")
-    label = "eu-1 \N{EN DASH} us-1"
-    assert f"busiest link was {label}." in simulate(topology="./two.csv", repeats=2).remarks[-1]
-    graph = catalog.build("./two.csv")
-    assert graph.link_named(label) == graph.link_named("eu-1-us-1")
-    idle = simulate(topology="./two.csv", repeats=2, weights="us*=0")
-    assert idle.remarks[-1].endswith("; no packet crossed a link between routers.")
-
-
-@pytest.mark.parametrize(
-    ("name", "given", "said"),
-    [
-        ("core_load", {"repeats": 5, "settings": ["rounds=3"]}, "rounds is raised from 3 to 5"),
-        ("latency", {"settings": ["nodes=8", "run.rounds=3"]}, "rounds = 3 is ignored.*--repeats"),
-    ],
-)
-def test_a_length_that_does_not_apply_is_named(name, given, said, recwarn):
-    experiment.load(name, network=False)
-    assert not recwarn
-    with pytest.warns(Notice, match=said):
-        experiment.load(name, network=False, **given)
-
-
-def test_a_detour_moves_the_load(simulate):
-    result = simulate(f'{SATURATED}{DOWN}link = "Ctown-Btown"\nreroute_s = 0')
-    right = {"A-B": 13.47, "A-D": 20.21, "B-C": 0, "C-D": 20.21, "C-E": 13.47}
-    assert per_link(result) == pytest.approx(right, abs=0.6)
-
-
-@pytest.mark.thorough
-@pytest.mark.parametrize(("reroute", "first_s"), [("reroute_s = 1", 1), ("", 2)])
-def test_a_route_is_broken_until_the_detour_or_the_repair(simulate, reroute, first_s):
-    text = f'sources = "all"\nlinger_rounds = 5\n{DOWN}link = "B-C"\nfor_s = 2\n{reroute}'
-    result, graph = simulate(text, repeats=5), meshes.ring()
-    b, c = (graph.span(graph.subnets_of(name)[0].name) for name in "BC")
-    heard = result.events[result.events["event"] == "duplicate"]
-    times_ns = heard.loc[heard["peer"].isin(b) & heard["host"].isin(c), "time_ns"]
-    assert first_s < times_ns.min() / 1e9 < first_s + 0.2
-
-
-@pytest.mark.thorough
-@pytest.mark.parametrize(("links", "survivors"), [(["B-C"], {20}), (["B-C", "A-D"], {8, 12})])
-def test_only_nodes_without_any_path_are_cut_off(simulate, links, survivors):
-    runs = simulate("".join(f'{DOWN}link = "{link}"\n' for link in links), repeats=10).runs
-    assert set(runs["survivors"]) == survivors and not runs["residue"].any()
-
-
-@pytest.mark.ci_cases(1)
-@pytest.mark.parametrize(
-    ("fault", "counted"),
-    [
-        ('kind = "partition"\nsets = ["s1"]', "r0 r2"),
-        ('kind = "loss"\nrouter = "r0"\nloss_ratio = 1', "r0 r2"),
-        ('kind = "loss"\nrouter = "r1"\nloss_ratio = 1', "r0"),
-        ('kind = "link_down"\nlink = "r0-r2"', "r0"),
-        ('kind = "link_down"\nnodes = "s1"\nsource = "any"', ""),
-    ],
-)
-def test_a_packet_loads_the_links_before_the_fault_that_drops_it(simulate, fault, counted):
-    text = f'sources = "all"\nlinger_rounds = 3\n[[faults]]\nat_s = 0\n{fault}'
-    result = simulate(text, topology="two_subnets", repeats=1)
-    across = len(sends(result).query("host < 10 <= peer"))
-    found = meshes.counted(result.tables, "packets")
-    assert across
-    for ends in ("r1", "r0"), ("r0", "r2"):
-        assert found[ends] == across * (ends[1] in counted)
-
-
-@pytest.mark.ci_cases(6)
-@pytest.mark.filterwarnings("error::testbed.errors.Notice")
-@pytest.mark.parametrize(
-    ("text", "words"),
-    [
-        (f'{DOWN}link = "A-C"', "no link 'A-C'"),
-        (f'{DOWN}router = "E"', 'as in link = "C-E"'),
-        (f'{DOWN}link = "A-B"\nnodes = 2', "has both link and nodes"),
-        (f"{DOWN}nodes = 2\nreroute_s = 1", "needs a link between routers"),
-        (f'{DOWN}link = "C-E"\nreroute_s = 1', "no alternative path around"),
-        (f'{DOWN}link = "A-B"\nreroute_s = 2\nfor_s = 1', "up again"),
-        (f'{SATURATED}{DOWN}link = "A-B"\nreroute_s = 1', "reroute_s = 0 or unset"),
-        (
-            "[expect]\nbusiest_link_packets_per_round = {most = 1, share = 0.5}",
-            "remove the key share",
-        ),
-    ],
-)
-def test_a_setting_without_effect_is_refused_or_named(written, text, words):
-    with pytest.raises((UsageError, Notice), match=words):
-        experiment.load(written(text))
-
-
-def test_a_run_without_the_tables_opens_and_one_with_torn_tables_is_refused(simulate):
-    result = simulate(repeats=2)
-    result.tables.links.iloc[1:].to_parquet(result.run_dir / "links.parquet")
-    with pytest.raises(UsageError, match="do not match"):
-        testbed.load(result.run_dir)
-    for name in "links", "routers":
-        (result.run_dir / f"{name}.parquet").unlink()
-    old = testbed.load(result.run_dir)
-    assert old.links.empty and old.routers.empty and "busiest" not in f"{old} {old.summary}"
-
-
-@pytest.mark.thorough
-def test_the_claim_holds_and_notices_a_wrong_link_and_a_wrong_protocol(tmp_path):
-    rounds = {"push": [300, 50, 20, 40, 50], "default": [1000, 200, 50, 150, 250]}
-    sizes = {"nodes": [12, 24, 36, 48, 72], "rounds": rounds}
-    tables = testbed.simulate("backbone", seed=1, results=tmp_path, plots=False, **sizes).tables
-
-    def verdicts(tables, **stand_in):
-        found = claims.load("backbone").judge([tables], stand_in)
-        return [row.verdict for row in claims.decide_claims(found)]
-
-    assert verdicts(tables) == [VERIFIED] * 4
-    assert verdicts(tables, push="topology_aware", topology_aware="push") == ["refuted"] * 4
-    links = tables.links
-    more = links["packets"] * (1 + 0.3 * ((links["source"] == "r3") & (links["target"] == "r4")))
-    assert verdicts(replace(tables, links=links.assign(packets=more))).count("refuted") == 2
-
-
-@pytest.mark.thorough
-def test_hosts_too_few_to_share_equal_paths_give_no_verdict_on_growth(simulate):
-    tables = simulate(SATURATED, topology="ring", nodes=[6, 12, 18, 24, 48], rounds=10).tables
-    _, growth, *_ = claims.load("backbone").judge([tables], {})
-    assert "spread unevenly" in growth.blocks[0]
+def test_multicasts_count_as_own_packets_of_a_link_but_not_as_returns_to_the_core() -> None:
+    graph = catalog.build("leaf_spine")
+    subnet = graph.subnets_of("leaf1")[0].name
+    copied = {"multicast_packets": 3, "multicast_bytes": 300}
+    counts = [Count("leaf1", side, "spine2", DATA, 5, 380, **copied) for side in ("spine1", subnet)]
+    summed = loads.sum_traffic_counts(graph, counts, {DATA}, with_own=True)
+    assert summed[graph.places["leaf1", "leaf1"]].tolist() == [10, 760, 0, 0, 2, 80]
+    assert summed[graph.places["leaf1", "spine2"]].tolist() == [10, 760, 0, 0, 5, 380]
 
 
 def test_a_counter_that_appears_later_starts_at_zero() -> None:
-    count = Count(router="r0", input="s1", output="s2", type=1, packets=7, bytes=700)
-    rows = loads.make_counter_rows([(10, []), (20, [count])], batch=1)
-    assert [(row["time_ns"], row["packets"]) for row in rows] == [(10, 0), (20, 7)]
+    old = Count("r0", "r1", "r2", DATA, 7, 700)
+    changes = {"router": "r9"}, {"input": "r3"}, {"output": "r3"}, {"type": CONTROL}
+    new = [replace(old, **change) for change in changes]
+    rows = loads.make_counter_rows([(10, [old]), (20, [replace(old, packets=8), *new])], batch=3)
+    assert rows[0] == {
+        "batch": 3,
+        "time_ns": 10,
+        "router": "r0",
+        "level": 0,
+        "input": "r1",
+        "output": "r2",
+        "type": DATA,
+        "packets": 7,
+        "bytes": 700,
+    }
+    assert [(row["time_ns"], row["packets"], row["bytes"]) for row in rows[1:]] == [
+        *[(10, 0, 0)] * 4,
+        (20, 8, 700),
+        *[(20, 7, 700)] * 4,
+    ]
+
+
+def test_only_messages_with_a_payload_are_data() -> None:
+    assert loads.data_types(make_cell()) == {0x10}
+    assert loads.data_types(replace(make_cell(), protocol_source="rmtp")) == {0x36, 0x37}
+
+
+def measure(cell: Cell, columns: int = 4, batch: int = 0, part: int = 0, rounds=2.0) -> Measurement:
+    """The amounts of the place p are 10p + 1, 10p + 2 and so on."""
+    places = np.arange(len(cell.graph().places))
+    return Measurement(cell, batch, part, rounds, 10 * places[:, None] + np.arange(1, columns + 1))
+
+
+def test_each_router_and_direction_of_a_link_has_a_row() -> None:
+    tables = loads.make_tables(
+        [measure(make_cell(), 6, batch=7, part=3, rounds=np.array([2, 3, 4]))]
+    )
+    assert tables["routers"].iloc[1].to_dict() == {
+        "batch": 7,
+        "part": 3,
+        "router": "r1",
+        "label": "r1",
+        "rounds": 3,
+        "packets": 11 + 13,
+        "bytes": 12 + 14,
+        "data_packets": 11,
+        "data_bytes": 12,
+        "control_packets": 13,
+        "control_bytes": 14,
+    }
+    assert tables["routers"]["data_packets"].dtype == float
+    links = tables["links"]
+    assert links[
+        ["link", "label", "source", "target", "rounds", "packets"]
+    ].to_numpy().tolist() == [
+        ["r0-r1", "r0-r1", "r0", "r1", 2, 31 + 33],
+        ["r0-r1", "r0-r1", "r1", "r0", 3, 41 + 43],
+        ["r0-r2", "r0-r2", "r0", "r2", 2, 51 + 53],
+        ["r0-r2", "r0-r2", "r2", "r0", 4, 61 + 63],
+    ]
+    assert "own_packets" not in links
+
+
+def test_measurements_are_grouped_by_cell() -> None:
+    first, second = make_cell(), replace(make_cell("star", subnets=3), index=1)
+    measured = [measure(first), measure(second, batch=1), measure(first, part=1, rounds=5.0)]
+    routers = loads.make_tables(measured)["routers"]
+    assert routers[["batch", "part", "router", "rounds"]].to_numpy().tolist() == [
+        *[[0, 0, name, 2] for name in ("r0", "r1", "r2")],
+        *[[0, 1, name, 5] for name in ("r0", "r1", "r2")],
+        *[[1, 0, name, 2] for name in ("r0", "r1", "r2", "r3")],
+    ]
+    assert [*routers.index] == [*range(10)]
+    assert loads.make_tables([]) == {}
+
+
+def test_the_packets_of_a_program_are_not_split_into_data_and_control() -> None:
+    cell = replace(make_cell(), protocol_source="serf")
+    core = loads.make_tables([measure(cell)])["routers"].iloc[0]
+    assert core["packets"] == 1 + 3 and math.isnan(core["data_packets"])
+
+
+def test_a_network_without_a_core_has_the_own_packets_of_its_links() -> None:
+    graph = replace(TWO_SUBNETS, core_routers=())
+    cell = SimpleNamespace(index=0, protocol_source="push", graph=lambda: graph)
+    links = loads.make_tables([measure(cell, 6)])["links"]
+    assert links[["own_packets", "own_bytes"]].to_numpy().tolist()[:2] == [[35, 36], [45, 46]]
+    assert links["own_packets"].dtype == float
+    assert "own_packets" not in loads.make_tables([measure(cell)])["links"]
+
+
+def test_returns_to_the_core_are_missing_for_a_router_that_cannot_count_them() -> None:
+    cell = make_cell("leaf_spine")
+    measured = measure(cell, 6)
+    measured.amounts[1:3, 4:] = [[0], [-1]]
+    routers = loads.make_tables([measured])["routers"]
+    returned = routers[["returned_packets", "returned_bytes"]][:4]
+    np.testing.assert_equal(returned.to_numpy(), [[5, 6], [0, 0], [math.nan] * 2, [35, 36]])
+    assert "returned_packets" not in loads.make_tables([measure(cell)])["routers"]
+
+
+@pytest.mark.parametrize(
+    ("periods", "given", "expected"),
+    [
+        (20, {}, [0, 2, 4, 6, 8, 10, 12, 14, 16, 18, 20]),
+        (3, {}, [0, 1, 2, 3]),
+        (20, {"runs": 4}, [0, 6, 13, 20]),
+        (20, {"runs": 10}, [0, 20]),
+        (20, {"least": 7}, [0, 10, 20]),
+        (5, {"least": 7}, [0, 5]),
+    ],
+)
+def test_all_routers_are_read_ten_times_in_all_runs_together(periods, given, expected) -> None:
+    assert loads.choose_reading_periods(periods, **given) == expected
+
+
+@pytest.mark.parametrize(
+    ("subnets", "nodes", "retention", "periods"),
+    [
+        (8, 8, "forever", [0, 1, 2, 3, 4]),
+        (9, 80, "forever", [0, 2, 4]),
+        (9, 81, "forever", [0, 1, 2, 3, 4]),
+        (9, 80, "rounds", [0, 1, 2, 3, 4]),
+    ],
+)
+def test_a_core_with_more_counters_than_hosts_is_read_less_often(
+    subnets: int, nodes: int, retention: str, periods: list[int]
+) -> None:
+    """The core of a star has a counter for each pair of subnets."""
+    cell = replace(make_cell("star", nodes, subnets=subnets), options={"retention": retention})
+    assert [*loads.core_reading_periods(cell, [0, 2, 4])] == periods

@@ -33,6 +33,7 @@ def test_a_topology_has_the_new_parameters_only_if_they_are_given() -> None:
             {"level3": "delay_ms=1"},
             "level3: .* core r0; choose one of level1 to level2",
         ),
+        ("leaf_spine", {"level2": "delay_ms=1"}, "counted from the 2 routers of its core"),
         ("star", {"level0": "delay_ms=1"}, "level0: .* core r0; choose level1$"),
         ("ring", {"level1": "delay_ms=1"}, "level1: ring has no links .*; choose level0$"),
         ("star", {"level1": "delay=1"}, "level1: unknown impairment 'delay'; .*delay_ms"),

@@ -62,8 +62,8 @@ def test_fewer_dead_nodes_than_stated_refute_both_factors() -> None:
 
 
 def test_an_odd_size_is_compared_with_its_half_rounded_down() -> None:
-    _, halved, _ = assess(make_failed({33: 9}), LOSSY, CLEAN)
-    assert halved.notes == ("N=33: 1.00",)
+    _, halved, reliability = assess(make_failed({33: 9}), LOSSY, make_push({33: 5}))
+    assert (halved.notes, reliability.notes) == (("N=33: 1.00",), ("N=33: 2.00",))
 
 
 def test_survivors_that_are_missed_refute_the_reach() -> None:

@@ -3,6 +3,7 @@
 import math
 from dataclasses import replace
 from functools import cache
+from itertools import product
 
 import pandas as pd
 import pytest
@@ -33,6 +34,8 @@ from tests.handmade_arms import (
     make_arm,
     make_runs,
 )
+from topologies import two_subnets
+from topologies.formats import manifest_json
 
 pytestmark = pytest.mark.long
 
@@ -130,7 +133,8 @@ def test_the_growth_of_the_time_with_loss_is_predicted_by_the_reference(paramete
     lossy = make_arm(rows, loss_ratio=0.5, parameters=parameters)
     form, *_ = assess([make_push(1, (16,), parameters=parameters), lossy])
     assert (form.part, form.runs) == (FORM, 300)
-    assert form.predicted == pytest.approx(form.measured.value, rel=0.1 if parameters else 1e-9)
+    assert form.predicted == pytest.approx(form.measured.value, rel=0.1)
+    assert math.isclose(form.predicted, form.measured.value) == (not parameters)
 
 
 def test_the_prediction_assumes_50_percent_loss() -> None:
@@ -203,8 +207,31 @@ def test_runs_without_counts_of_the_kernel_state_no_loss(manifest: dict[str, obj
     assert [each.achieved_loss_ratio for each in findings] == [None] * 4
 
 
+def test_a_manifest_needs_neither_an_experiment_nor_networks() -> None:
+    findings = judge([replace(make_tables(), manifest={"data_types": [synthetic.RUMOUR]})], {})
+    assert [each.achieved_loss_ratio for each in findings] == [None] * 4
+
+
+def test_runs_with_twice_the_fan_out_are_compared_too() -> None:
+    tables = make_tables()
+    doubled = tables.runs.assign(fan_out=tables.runs["fan_out"].mask(tables.runs["cell"] == 3, 4))
+    assert (
+        by_part(judge([replace(tables, runs=doubled)], {}))[HALVED].notes[0].startswith("b=4 N=16")
+    )
+
+
+def test_the_networks_of_a_file_may_differ_in_their_loss() -> None:
+    tables, cells = make_tables(), []
+    for index, (loss, nodes) in enumerate(product((0, 0.5), (8, 16))):
+        network = manifest_json.to_text(two_subnets.build(hosts=nodes, loss_ratio=loss))
+        cells.append({"index": index, "parameters": {}, "network": network})
+    tables = replace(tables, manifest={**tables.manifest, "experiment": {"cells": cells}})
+    assert by_part(judge([tables], {}))[MESSAGES].runs == 40
+
+
 def test_a_quick_experiment_does_not_test_the_messages() -> None:
-    messages = by_part(judge([make_tables("mine", "quick")], {"push": "mine"}))[MESSAGES]
+    *others, messages = judge([make_tables("mine", "quick")], {"push": "mine"})
+    assert ([each.part for each in others], messages.part) == ([FORM, RELIABILITY, TIME], MESSAGES)
     assert "--quick" in messages.skipped
     assert messages.achieved_loss_ratio is None
 

@@ -53,6 +53,14 @@ def test_each_check_divides_by_its_prediction() -> None:
     assert sends.runs == time.runs == 300
 
 
+def test_the_prediction_of_push_does_not_depend_on_the_subnets() -> None:
+    arm = make_push(topology="star")
+    form, _, time = assess(arm)
+    assert time.measured.value == pytest.approx(1)
+    assert (form.predicted, predict_exponent(arm)) == pytest.approx([form.measured.value] * 2)
+    assert form.margin.high == 0.4
+
+
 def test_20_percent_loss_needs_a_quarter_more_messages() -> None:
     _, sends, time = assess(make_push(sends=1.25, loss_ratio=0.2))
     assert (sends.measured.value, time.measured.value) == pytest.approx((1, 1))
@@ -171,6 +179,13 @@ def test_one_size_of_push_is_checked_and_its_reach_is_tested() -> None:
     assert [*found] == ["form", "check: sends", "check: time", "reach at one size"]
     assert found["form"].skipped
     assert found["reach at one size"].shown == "all 10 runs reached all 16 hosts"
+
+
+def test_the_larger_sizes_of_a_validation_continue_the_series() -> None:
+    larger = synthetic.latency((32,), 10, protocols={"push": synthetic.push})
+    larger = replace(larger, manifest={**larger.manifest, "experiment": {"name": "larger_sizes"}})
+    form, *_ = judge([make_tables("push"), larger], {})
+    assert form.conditions["sizes"] == [16, 32]
 
 
 def test_the_protocol_of_a_user_is_not_checked_against_the_model_of_push() -> None:

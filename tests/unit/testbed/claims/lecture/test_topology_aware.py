@@ -101,6 +101,11 @@ def test_each_branch_of_the_core_adds_b_packets(topology: str, packets: int) -> 
     assert load.summary == "the load is as predicted"
 
 
+def test_loss_before_the_core_lowers_the_prediction() -> None:
+    load = assess_load(make_saturated_arm({16: 3.6}, AWARE, parameters={"link_loss_ratio": 0.1}))
+    assert (load.predicted, *load.margin) == pytest.approx((3.6, 3.42, 3.78))
+
+
 def test_the_pooled_prediction_is_weighted_by_the_measured_rounds() -> None:
     """2 subnets for 100,000 rounds and 4 for 300,000 give (4 + 3 * 8) / 4 packets."""
     arm = make_saturated_arm({16: 4, 32: 8}, AWARE, topology="star")
@@ -345,9 +350,33 @@ def test_with_loss_before_the_core_its_own_counts_are_used() -> None:
     assert (load.measured.value, load.margin.high) == pytest.approx((6 / 2, 1.2 * 3))
 
 
-def test_a_run_shorter_than_a_round_counts_as_one_round() -> None:
-    load = by_part(judge([make_counted(rounds=0.5)], {}))[SPREADING]
-    assert load.measured.value == pytest.approx(6)
+@pytest.mark.parametrize(
+    ("rounds", "first_batch", "expected"),
+    [
+        (0.5, {"rounds": 1.5}, 60 / (1.5 + 9)),
+        (0.5, {"runs": 0}, 54 / 9),
+        (2.0, {"rounds": 0.5}, 60 / (0.5 + 18)),
+    ],
+)
+def test_a_run_counts_as_one_round_if_runs_are_shorter_on_average(rounds, first_batch, expected):
+    tables = make_counted(rounds=rounds, loss=0.25 * (rounds > 1))
+    batches = tables.batches.copy()
+    batches.loc[0, [*first_batch]] = [*first_batch.values()]
+    load = by_part(judge([replace(tables, batches=batches)], {}))[SPREADING]
+    assert load.measured.value == pytest.approx(expected)
+
+
+def test_the_size_closest_to_its_own_bound_is_reported() -> None:
+    """The core counts 3 of at most 4 packets on two subnets, and 4 of at most 8 on four."""
+    tables = make_counted(sizes=(8, 16), topology="star")
+    cells = [{"index": cell, "parameters": {"subnets": 2 + 2 * cell}} for cell in (0, 1)]
+    tables = replace(
+        tables,
+        manifest={**tables.manifest, "experiment": {"cells": cells}},
+        batches=tables.batches.assign(core_packets=6 + 2 * tables.batches["cell"]),
+    )
+    load = by_part(judge([tables], {}))[SPREADING]
+    assert (load.measured.value, load.notes[0]) == (3, "N=8: 3.00, N=16: 4.00")
 
 
 def test_the_counts_of_the_core_need_a_fan_out_or_three_sizes() -> None:

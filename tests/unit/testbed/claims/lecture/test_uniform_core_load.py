@@ -29,7 +29,7 @@ def test_the_formula_supports_form_and_constant() -> None:
     assert (constant.predicted, constant.measured.value) == (1, pytest.approx(1))
     assert constant.unit == "packets per round, divided by b N^2 / (2 (N-1))"
     assert constant.notes[0].startswith("N=16: 17.1, formula 17.1, N=32: 33.0, formula 33.0, ")
-    assert not constant.summary
+    assert not constant.summary and not form.further_test
     for finding in form, constant:
         assert {row["nodes"]: row["mean"] for row in finding.details} == pytest.approx(LOADS)
         assert finding.runs == 10
@@ -93,6 +93,12 @@ def test_loss_before_the_core_lowers_the_prediction() -> None:
     _, constant = assess(make_saturated_arm(loads, parameters={"link_loss_ratio": 0.2}))
     assert constant.measured.value == pytest.approx(1)
     assert constant.unit.endswith("(N-1)), adjusted for loss before the core")
+
+
+def test_runs_without_recorded_conditions_are_taken_for_two_lossless_subnets() -> None:
+    _, constant = assess(replace(make_saturated_arm(LOADS), cells=()))
+    assert constant.measured.value == pytest.approx(1)
+    assert constant.unit.endswith("(2 (N-1))")
 
 
 def test_a_subnet_that_does_not_grow_leaves_only_the_constant() -> None:
