@@ -17,11 +17,11 @@ from pathlib import Path
 from testbed import claims
 from testbed.analysis.stats.estimates import Interval
 from testbed.claims.registry import is_main
-from testbed.claims.rules import srm_arms, target_check
+from testbed.claims.rules import predicted_time, srm_arms, target_check
 from testbed.records.schema_checks import RunError
 from testbed.spelling import wrap_lines
 from testbed.verdicts import assumptions as assume
-from testbed.verdicts import predicted_load, predicted_time, rules
+from testbed.verdicts import predicted_load, rules
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.verdict import SUPPORTED
 from tools.manual import lecture, markdown, verdicts_page

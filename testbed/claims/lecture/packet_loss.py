@@ -19,11 +19,11 @@ from typing import Any
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory.target_laws import UNIFORM
-from testbed.claims.rules import fault_tolerance, target_check
+from testbed.claims.rules import fault_tolerance, predicted_time, target_check
 from testbed.claims.rules.model_samples import ModelSampler
 from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
-from testbed.verdicts import infection_curves, predicted_time, rules, selection, size_series
+from testbed.verdicts import infection_curves, rules, selection, size_series
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
 from testbed.verdicts.selection import ComparableRuns

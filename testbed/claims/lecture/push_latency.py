@@ -20,11 +20,11 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.stats.growth_classes import Growth
 from testbed.analysis.theory import coupon_collector, target_laws
-from testbed.claims.rules import one_size, target_check
+from testbed.claims.rules import one_size, predicted_time, target_check
 from testbed.claims.rules.model_samples import ModelSampler, make_conditions
 from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
-from testbed.verdicts import cut_short, larger_sizes, log_law, predicted_time, rules, user_protocols
+from testbed.verdicts import cut_short, larger_sizes, log_law, rules, user_protocols
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.relation import AS_STATED, Relation
 from testbed.verdicts.selection import ComparableRuns

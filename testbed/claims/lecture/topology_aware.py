@@ -34,7 +34,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.stats.growth_classes import CONSTANT, SURE_ALPHA, Growth
 from testbed.analysis.theory import target_laws
 from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
-from testbed.claims.rules import constant_load, one_size, target_check
+from testbed.claims.rules import constant_load, one_size, predicted_time, target_check
 from testbed.experiment.expect import growth_laws
 from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
@@ -43,7 +43,6 @@ from testbed.verdicts import (
     larger_sizes,
     load_samples,
     predicted_load,
-    predicted_time,
     rules,
     size_series,
     user_protocols,

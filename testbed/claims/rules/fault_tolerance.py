@@ -17,9 +17,10 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.theory.network_time import sample_infection_times
 from testbed.analysis.theory.target_laws import UNIFORM, Floats
+from testbed.claims.rules import predicted_time
 from testbed.records.tables import RunTables
 from testbed.verdicts import assumptions as assume
-from testbed.verdicts import infection_curves, predicted_time, rules, size_series
+from testbed.verdicts import infection_curves, rules, size_series
 from testbed.verdicts.selection import ComparableRuns, select_dissemination_arms
 from testbed.verdicts.user_protocols import fill_push_defaults
 from testbed.verdicts.verdict import Finding

@@ -23,13 +23,13 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.theory.network_load import network_load
 from testbed.analysis.theory.network_time import sample_rounds_to_all
 from testbed.analysis.theory.target_laws import NESTED, UNIFORM, target_probabilities
+from testbed.claims.rules.predicted_time import reference_time
 from testbed.experiment import defaults, file_reader
 from testbed.records.tables import RunTables
 from testbed.simulator.oracles import reference
 from testbed.summary.verdicts import wording
 from testbed.verdicts import selection, size_series
 from testbed.verdicts.predicted_load import LAWS, predicted_load
-from testbed.verdicts.predicted_time import reference_time
 from testbed.verdicts.verdict import NOT_RUN, REFUTED, VERIFIED, Verdict
 from tests import meshes
 from tests.tiers import first_seeds

@@ -21,8 +21,8 @@ from testbed.claims.lecture.topology_aware import (
     assess_time,
     judge,
 )
+from testbed.claims.rules import predicted_time
 from testbed.records.tables import RunTables
-from testbed.verdicts import predicted_time
 from testbed.verdicts.selection import ComparableRuns
 from tests import synthetic
 from tests.handmade_arms import (
