@@ -6,6 +6,7 @@ As at the core, a packet counts where it leaves the group.
 from collections.abc import Callable, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import replace
+from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -24,11 +25,11 @@ MEASURES: Mapping[str, Callable[[CellLoad], Floats]] = {
 """By metric, a number for each measurement and place."""
 
 
-def find_levels(tables: RunTables, loads: pd.DataFrame) -> pd.Series[int]:
+def find_levels(tables: RunTables, loads: pd.DataFrame) -> pd.Series[Any]:
     """Returns the level of each row's router or link, as the settings `level1`, `level2`, ... count
     it. It is missing without a core, and for a link that belongs to no level."""
     ends = ["router", "router"] if "router" in loads else ["source", "target"]
-    levels = {}
+    levels: dict[tuple[Any, ...], Any] = {}
     for cell in loads["cell"].unique():
         with suppress(GraphError):  # the cell's topology is not installed on this machine
             graph = cell_conditions.read_conditions(tables)[cell].graph
@@ -39,7 +40,7 @@ def find_levels(tables: RunTables, loads: pd.DataFrame) -> pd.Series[int]:
 
 def _map_levels(graph: Graph) -> dict[tuple[str, str], int]:
     """Returns the level of each link (sender, receiver) and router (name, name)."""
-    levels = {}
+    levels: dict[tuple[str, str], int] = {}
     for level, routers in enumerate(link_levels.group_routers_by_level(graph)):
         levels |= {(router, router): level for router in routers}
     for level, names in link_levels.group_links_by_level(graph).items():
