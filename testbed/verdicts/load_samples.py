@@ -15,7 +15,7 @@ import pandas as pd
 from numpy.typing import ArrayLike
 
 from testbed.analysis import metrics
-from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries import cell_conditions, fault_draws
 from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import independent_runs, load_trend
 from testbed.analysis.stats import estimates
@@ -117,7 +117,9 @@ def annotate_batches(tables: RunTables) -> pd.DataFrame:
     For a row's cell, `omissions` has keys of `_OMISSIONS`, and `load_omissions` the keys that apply
     only to the core's load. `timer` has the omission of a timer that biases the load.
     """
-    rows, with_memory = metrics.per_batch(tables), []
+    rows = metrics.per_batch(tables)
+    # Runs with the same seed repeat each other's rounds.
+    with_memory = [*fault_draws.find_cells_with_repeated_seeds(tables)]
     omissions, of_load, timers = {}, {}, {}
     for index, cell in cell_conditions.read_conditions(tables).items():
         if cell.run.kind != "saturated":

@@ -33,7 +33,7 @@ from testbed.live.measuring.runs import MAX_RECORDS, Run
 from testbed.live.measuring.samples import Sample, describe_lateness, describe_silence
 from testbed.live.monitor import SILENT_ROUNDS
 from testbed.live.run_controller import RunController
-from testbed.live.saving import recorded_faults, saved_cells
+from testbed.live.saving import copies, recorded_faults, saved_cells
 from testbed.live.saving.description import Description
 from testbed.live.saving.measurement import Measurement
 from testbed.records import load_series, provenance
@@ -336,9 +336,14 @@ class Measurer:
             *select_records_between(run.records, first.time_ns, last.time_ns),
         ]
         span_ns = first.time_ns - run.start_ns, last.time_ns - run.start_ns
+        history = self._hash_history(run, last.time_ns)
         run = replace(run, start_ns=first.time_ns, records=records)
         part = self._make_measurement("the core load", run, samples, settings, reasons, round_ns)
-        return replace(part, span_ns=span_ns)
+        return replace(part, span_ns=span_ns, history=history)
+
+    def _hash_history(self, run: Run, stop_ns: int) -> str:
+        changes = self._monitor.changes
+        return copies.hash_history(run.losses_at_start, changes, run.start_ns, stop_ns)
 
     def _make_measurement(
         self,
@@ -383,6 +388,7 @@ class Measurer:
             start_ns=start_ns,
             stop_ns=stop_ns,
             span_ns=(0, stop_ns - start_ns),
+            history=self._hash_history(run, stop_ns),
             records=select_records_between(run.records, 0, stop_ns),
             loads=[(each.time_ns, run.load(each)) for each in samples if has_core_counters],
             counter_rows=self.counter_rows,

@@ -1,16 +1,35 @@
 """Finds the parts of a measurement that are already stored.
 
-In virtual time, runs with the same seed, source and conditions have the same events, so they are
-*copies* and must count only once. A script may still measure other rounds of such a run, or more of
-them. A *span* is the time that a measurement covers, in nanoseconds since its run began.
+In virtual time, runs with the same seed, cell and *history* (see `hash_history`) have the same
+events, so they are *copies* and must count only once. A script may still measure other rounds of
+such a run, or more of them. A *span* is the time that a measurement covers, in nanoseconds since
+its run began.
 """
 
-from collections.abc import Collection, Sequence
+import hashlib
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby, pairwise
 
+from testbed.live.changes import Change
+from testbed.live.impairments import Direction
 from testbed.live.saving.measurement import Measurement
+from testbed.live.saving.recorded_faults import select_in_force
 from testbed.records.events import join_trace_chunks, select_records_between
+
+
+def hash_history(
+    losses: Mapping[Direction, float], changes: Sequence[Change], start_ns: int, stop_ns: int
+) -> str:
+    """Returns a hash of the links' `losses` and the faults at the start of a run, and of each later
+    change with its exact time. A cell has only the round of a fault, and the cell of a load lacks
+    the changes before its measurement."""
+    before = select_in_force([each for each in changes if each.time_ns <= start_ns])
+    during = [each for each in changes if start_ns < each.time_ns <= stop_ns]
+    history: list[object] = [sorted(losses.items())]
+    for change in (*before, *during):
+        history.append(replace(change, time_ns=max(0, change.time_ns - start_ns)))
+    return hashlib.sha256(repr(history).encode()).hexdigest()[:16]
 
 
 def has_overlap(measured: Measurement, stored: Collection[Sequence[int]]) -> bool:

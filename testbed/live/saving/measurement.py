@@ -57,6 +57,8 @@ class Measurement:
     span_ns: tuple[int, int] = (0, 0)
     """When the measured time began and ended, since the agents started the run. A load measurement
     begins later than its run."""
+    history: str = ""
+    """A hash of the losses and faults since the agents started the run; see `copies`."""
     discarded: int = 0
     """The number of late runs that were discarded before this one."""
     program_warnings: Sequence[str] = ()

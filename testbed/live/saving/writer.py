@@ -2,7 +2,7 @@
 
 The directory itself is the only state, so the saves may come from several processes. A *gossip* is
 the result of one call of `start_gossip`. If a run has continued since it was saved, its rows are
-replaced. In virtual time, a run with the seed, source and cell of another gossip's run is a
+replaced. In virtual time, a run with the seed, cell and history of another gossip's run is a
 duplicate (a *copy*). Rounds that both have measured are stored only once.
 
 A measurement's `order` is the command that started the run on the agents. A "dissemination" run is
@@ -232,10 +232,11 @@ class _MergedRuns:
         """The number of new runs that repeat all or part of a stored run."""
         self._kept_runs = {row["run"] for row in kept.values()}
         self._origins = [origins[run] for run in sorted(self._kept_runs)]
-        """The gossip, the source node and the measured time span of each run."""
+        """The gossip, the source node, the measured time span and the history of each run."""
         for run, each in enumerate(self._new, int(max(self._kept_runs, default=0)) + 1):
             origin = {"gossip": each.gossip_id, "source": int(each.order.sources[0])}
-            self._origins.append({"run": run, **origin, "span_ns": [*each.span_ns]})
+            origin |= {"span_ns": [*each.span_ns], "history": each.history}
+            self._origins.append({"run": run, **origin})
         # Record the protocol's periodic timers in each new cell. A dry run finds them.
         for identity, cell in [*self._cells.items()][kept_cells:]:
             self._cells[identity] = protocol_traits.attach_timers(cell)
@@ -265,16 +266,16 @@ class _MergedRuns:
     def _remove_copies(self, kept: dict[RunKey, dict[Any, Any]]) -> int:
         """Removes the rounds of new runs in virtual time that another gossip has stored, and
         returns the number of such runs. `kept` has the stored runs' rows, with their origins."""
-        stored: defaultdict[tuple[int, int, int], list[RunKey]] = defaultdict(list)
+        stored: defaultdict[tuple[int, int, str], list[RunKey]] = defaultdict(list)
         for key, row in kept.items():
             if not row["voided"]:  # otherwise a copy may take its place in the analysis
-                stored[self._new_cell_indices[row["cell"]], row["seed"], row["source"]].append(key)
+                stored[self._new_cell_indices[row["cell"]], row["seed"], row["history"]].append(key)
         candidates = [*zip(self._new, self._cells_of_new_runs, strict=True)]
         self._new, self._cells_of_new_runs, count = [], [], 0
         for each, cell in candidates:
             spans = {}
             if each.settings.clock == "skip":
-                for key in stored[cell, each.order.seed, int(each.order.sources[0])]:
+                for key in stored[cell, each.order.seed, each.history]:
                     if key in kept and key[0] != each.gossip_id:
                         spans[key] = kept[key]["span_ns"]
             count += copies.has_overlap(each, spans.values())
@@ -586,16 +587,15 @@ def _describe_void_runs(measurements: Sequence[Measurement], runs: pd.DataFrame)
 
 
 def _describe_repeated_seeds(runs: pd.DataFrame) -> list[str]:
-    """Returns a warning if multicasts of one cell share a seed, because they are then not
-    independent repeats."""
+    """Returns a warning if multicasts of one cell share a seed, because they then add no
+    sample."""
     multicasts = runs[(runs["kind"] == "dissemination") & ~runs["voided"].astype(bool)]
     copies = multicasts.duplicated(["cell", "seed"]).sum()
     if not copies:
         return []
     return [
-        f"{copies} of {len(runs)} runs had the same seed and conditions as another run, so the "
-        "confidence intervals are too narrow; pass a different seed to each start_gossip, or omit "
-        "the seed"
+        f"{copies} of {len(runs)} runs had the same seed as another run of their row, so they "
+        "count as one sample with it; pass a different seed to each start_gossip, or omit the seed"
     ]
 
 

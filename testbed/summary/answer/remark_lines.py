@@ -79,6 +79,10 @@ _OMISSIONS = {
         "the runs after each start of the program count as one sample{cells}",
         "",
     ),
+    "seeds": (
+        "runs with the same seed count as one sample{cells}",
+        "pass a different seed to each start_gossip",
+    ),
     "field": (
         "runs shared one random radio layout{cells}, so the intervals exclude the variation "
         "between layouts",

@@ -97,6 +97,8 @@ def list_interval_omissions(tables: RunTables, cell: int, batches: pd.DataFrame)
     # A timer that fires once in a run looks like a change of the load.
     is_biased = is_unsteady and find_biasing_timer(tables, cell, batches)
     shared_draw = "program_starts" if fault_draws.is_program_start(conditions) else "faults"
+    if conditions.is_live:
+        shared_draw = "seeds"
     is_omitted = {
         "spreading": is_unsteady and _has_not_spread(tables, cell),
         "other_runs": len({*runs}) == 1 < len(runs),
