@@ -20,6 +20,7 @@ from typing import Any
 from testbed.emulator.hosts import kernel_counts
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.routing.multicast import Port
+from testbed.emulator.shaping import hashed_loss
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.timeline import (
     ENDS,
@@ -92,7 +93,9 @@ class FaultInjector:
         """For each "weather" fault, the profile of link impairments that change over time."""
         # `effect.on` names the target of a step. Only links and paths need firewall rules.
         if any(step.effect and step.effect.on in ("link", "path") for step in timeline.steps):
-            session.rules.install(faults, timeline)
+            ratios = [fault.loss_ratio or 0.0 for fault in faults]
+            is_hashed = bool(session.virtual_time_fleet) and hashed_loss.check_hash(ratios)
+            session.rules.install(faults, timeline, is_hashed=is_hashed)
         if timeline.steps:
             # Detours are the routes that avoid failed links.
             session.detours.prepare(timeline.detours())

@@ -15,19 +15,22 @@ to the chain `cut`, which counts it.
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from ipaddress import IPv4Address
 from typing import Any
 
+from agents.address_table import PORT
 from testbed.emulator.kernel import bridge_hooks
 from testbed.emulator.kernel.nft import Nft, NftError
 from testbed.emulator.kernel.nftset import SetSwitch
 from testbed.emulator.shaping.backend import Nodes
-from testbed.emulator.shaping.nftables import MODULUS, threshold
+from testbed.emulator.shaping.nftables import MODULUS, format_hash_match, threshold
 from testbed.errors import TestbedError
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.timeline import Timeline
 from testbed.records.fidelity import multicast_reach
 from topologies.graph import Graph
+from topologies.links import ticket_draws
 from topologies.model.elements import bridge_device, router_port
 
 TABLE = "testbed_faults"
@@ -72,14 +75,20 @@ class FaultRules:
             self._nft[name].close()
             self._switches[name].close()
 
-    def install(self, faults: Sequence[Fault], timeline: Timeline) -> None:
+    def install(
+        self, faults: Sequence[Fault], timeline: Timeline, *, is_hashed: bool = False
+    ) -> None:
         """Replaces all fault rules by the rules that `faults` need, switched off. `timeline` says
-        which nodes each fault affects."""
-
+        which nodes each fault affects. With `is_hashed`, a datagram's ticket decides its loss, see
+        `topologies.links.ticket_draws`."""
         for name in self._routers:
             self._nft[name].change(
                 self._format_cleanup(name) + self._format_fault_rules(name, faults, timeline)
             )
+            # Each fault gets a transaction, because a netlink message holds few hundred rules.
+            for index, fault in enumerate(faults):
+                if rules := self._format_loss_rules(name, index, fault, timeline, is_hashed):
+                    self._nft[name].change("\n".join(rules) + "\n")
 
     def add_partition(self, fault: int, sides: Sequence[frozenset[int]], *, alone: bool) -> None:
         """Adds the rules, switched off, that split the nodes into the groups `sides` for the fault
@@ -177,7 +186,7 @@ class FaultRules:
         return text
 
     def _format_fault_rules(self, router: str, faults: Sequence[Fault], timeline: Timeline) -> str:
-        """Returns the nft commands for the sets and rules of every fault at one router."""
+        """Returns the nft commands for the faults at one router, except for the rules of loss."""
         text = [f"add set ip {TABLE} down {{ type ipv4_addr; }}"]
         text += [  # only a host's own router drops packets because its link is down
             f'add rule ip {TABLE} out oifname "{bridge_device(subnet)}" ip daddr @down goto cut'
@@ -188,8 +197,6 @@ class FaultRules:
             # Only a partition has `sets`, the groups of nodes that it separates.
             if fault.sets is not None:
                 text += self._format_partition_rules(router, index, timeline.sides[index])
-            elif fault.loss_ratio is not None:
-                text += self._format_loss_rules(router, index, fault, timeline.targets[index])
         return "\n".join(text) + "\n"
 
     def _format_switch_sets(self, index: int) -> list[str]:
@@ -220,24 +227,37 @@ class FaultRules:
         return text
 
     def _format_loss_rules(
-        self, router: str, index: int, fault: Fault, targets: Sequence[int]
+        self, router: str, index: int, fault: Fault, timeline: Timeline, is_hashed: bool
     ) -> list[str]:
-        # A packet is dropped if a random number in range(MODULUS) is below this limit.
-        limit = threshold(fault.loss_ratio or 0.0)
-        random_match = "" if limit >= MODULUS else f"numgen random mod {MODULUS} < {limit} "
-        if fault.router is not None:
-            rule = f"add rule ip {TABLE} out meta protocol @on_{index} {random_match}goto cut"
-            return [rule] if fault.router == router else []
-        target_nodes = set(targets)
-        ports = [router_port(h) for h in self._list_hosts(router) if h.node in target_nodes]
-        if not ports:
+        if fault.loss_ratio is None or fault.router not in (None, router):
             return []
-        return [
-            f"add set {self._family} {TABLE} ports_{index} "
-            f"{{ type ifname; {_format_elements(ports)} }}",
-            f"add rule {self._family} {TABLE} out meta protocol @on_{index} oifname @ports_{index} "
-            f"{random_match}goto cut",
-        ]
+        derive_seed = partial(ticket_draws.derive_fault_seed, index, nodes=self._graph.nodes)
+        text, rule = [], f"add rule ip {TABLE} out meta protocol @on_{index}"
+        matches_by_seed = {derive_seed(router): ""}
+        if fault.router is None:
+            targets = set(timeline.targets[index])
+            ports = {h.node: router_port(h) for h in self._list_hosts(router) if h.node in targets}
+            if not ports:
+                return []
+            text.append(
+                f"add set {self._family} {TABLE} ports_{index} "
+                f"{{ type ifname; {_format_elements([*ports.values()])} }}"
+            )
+            rule = (
+                f"add rule {self._family} {TABLE} out meta protocol @on_{index} meta protocol ip "
+                f"oifname @ports_{index}"
+            )
+            matches_by_seed = {derive_seed(n): f'oifname "{port}"' for n, port in ports.items()}
+        # A packet is dropped if a number in range(MODULUS) is below this limit.
+        limit = threshold(fault.loss_ratio)
+        if limit >= MODULUS:
+            return [*text, f"{rule} goto cut"]
+        if is_hashed:
+            for seed, port_match in matches_by_seed.items():
+                match = port_match if len(matches_by_seed) > 1 else ""
+                text.append(f"{rule} {match} {format_hash_match(seed, limit)} goto cut")
+            rule += f" meta l4proto . th dport != {{ udp . {PORT} }}"  # these have no ticket
+        return [*text, f"{rule} numgen random mod {MODULUS} < {limit} goto cut"]
 
     def _format_address_set(self, name: str, nodes: Sequence[int]) -> str:
         addresses = ", ".join(str(self._graph.hosts[node].address) for node in nodes)

@@ -38,22 +38,29 @@ def change(old: Shaper, net: Nodes, wanted: Iterable[Port]) -> Shaper:
     ]
     if not shaped:
         return old
-    if _needs_missing_hash(port.impairment for port in shaped):
-        warnings.warn(
-            "warning: this kernel lacks the module nft_hash, so packet loss does not follow the "
-            "seed, and runs with clock = skip are not reproducible",
-            Notice,
-            stacklevel=3,
-        )
+    check_hash(port.impairment.loss_ratio for port in shaped)
     return reshape(old, net, choose_for(shaped, [_BACKEND, *BACKENDS]), shaped, seed=0)
+
+
+def check_hash(loss_ratios: Iterable[float]) -> bool:
+    """Returns whether these losses can follow the seed on this kernel, and warns if they cannot."""
+    if not _needs_missing_hash(loss_ratios):
+        return True
+    warnings.warn(
+        "warning: this kernel lacks the module nft_hash, so packet loss does not follow the "
+        "seed, and runs with clock = skip are not reproducible",
+        Notice,
+        stacklevel=4,
+    )
+    return False
 
 
 def is_random(graph: Graph) -> bool:
     """Returns whether the graph's losses will differ between repetitions, because this kernel
     cannot drop datagrams by a hash."""
-    return _needs_missing_hash(graph.impairments())
+    return _needs_missing_hash(each.loss_ratio for each in graph.impairments())
 
 
-def _needs_missing_hash(impairments: Iterable[Impairment]) -> bool:
-    is_lossy = any(0 < each.loss_ratio < 1 for each in impairments)
+def _needs_missing_hash(loss_ratios: Iterable[float]) -> bool:
+    is_lossy = any(0 < ratio < 1 for ratio in loss_ratios)
     return is_lossy and probe_backend(_BACKEND) is not None

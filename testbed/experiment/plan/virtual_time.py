@@ -57,12 +57,17 @@ def find_real_time_need(cell: Cell, *, without_limits: bool = False) -> str:
         return f"a link with {list_link_limits(cell)[0]}"
     if need := find_link_need(graph):
         return need
+    plugin = catalog.load(cell.protocol_source)
     for fault in cell.faults:
-        is_by_chance = 0 < (fault.loss_ratio or 0) < 1
         if fault.reroute_s is not None:
             return f"reroute_s in the fault `{fault}`"
-        if is_by_chance or not _STEPS.issuperset(fault.record.steps):
+        if not _STEPS.issuperset(fault.record.steps):
             return f"the fault `{fault}`"
+        # The copies of a multicast have one ticket, so a seed that they share drops all of them.
+        shares_seed = fault.router is not None or graph.nodes > ticket_draws.HOST_SEEDS
+        if 0 < (fault.loss_ratio or 0) < 1 and shares_seed and plugin.protocol.GROUPS:
+            hosts = f" at over {ticket_draws.HOST_SEEDS} hosts" if fault.router is None else ""
+            return f"the IP multicast of {plugin.name} with the fault `{fault}`{hosts}"
     return ""
 
 

@@ -13,6 +13,7 @@ from testbed.experiment.faults import Fault
 from testbed.experiment.faults.timeline import Playback, State, Step, Timeline
 from testbed.experiment.faults.weather import Weather
 from testbed.simulator.events.engine import Simulation
+from topologies.links import ticket_draws
 
 
 class SimulatedFaultInjector:
@@ -53,7 +54,7 @@ class SimulatedFaultInjector:
         waiting for those of them that have failed."""
         self._interrupted = False
         self._losses = {
-            index: _FaultLoss(fault, timeline.targets[index], seed, index)
+            index: _FaultLoss(simulation, fault, timeline.targets[index], seed, index)
             for index, fault in enumerate(faults)
             if fault.loss_ratio is not None
         }
@@ -209,13 +210,26 @@ class SimulatedFaultInjector:
 class _FaultLoss:
     """The additional loss of one fault, towards some nodes or at a router."""
 
-    def __init__(self, fault: Fault, targets: Sequence[int], seed: int, index: int) -> None:
+    def __init__(
+        self, simulation: Simulation, fault: Fault, targets: Sequence[int], seed: int, index: int
+    ) -> None:
         self._locations: frozenset[NodeId | str] = frozenset(
             targets if fault.router is None else (fault.router,)
         )
+        self._tickets = simulation.paths.tickets
+        """With tickets, the fault drops the same datagrams as in an emulation in virtual time."""
+        self._hash_seeds = {
+            location: ticket_draws.derive_fault_seed(index, location, simulation.network.nodes)
+            for location in (self._locations if self._tickets else ())
+        }
         self._ratio = fault.loss_ratio or 0.0
         self._random = derive(seed, "fault loss", index).random
 
     def drops_at(self, location: NodeId | str) -> bool:
         """Draws whether this fault drops a datagram to a node, or at a router."""
-        return location in self._locations and self._random() < self._ratio
+        if location not in self._locations:
+            return False
+        if self._tickets is None:
+            return self._random() < self._ratio
+        threshold = ticket_draws.compute_loss_threshold(self._ratio)
+        return ticket_draws.is_lost(self._tickets.current, self._hash_seeds[location], threshold)

@@ -158,6 +158,24 @@ def test_links_that_go_down_equal_the_simulator(tmp_path, faults, settings):
     assert not compare(on_ring(tmp_path, *settings, faults=faults), tmp_path).differences
 
 
+LOSS = 'kind = "loss"\nloss_ratio = 0.4\nat_round = 1\nfor_rounds = 3'
+
+
+@pytest.mark.ci_cases(1)
+@pytest.mark.parametrize(
+    ("faults", "settings"),
+    [
+        ((f"{LOSS}\nnodes = 8", f'{LOSS}\nrouter = "r1"'), ()),
+        ((f'{LOSS}\nnodes = "all"',), MULTICAST),
+        ((f"{LOSS}\nnodes = 0.5",), ("protocol=push", "nodes=70")),
+        ((f'{LOSS}\nnodes = "all"',) * 8, ("protocol=push", "topology=star", "nodes=64")),
+    ],
+    ids=["hosts and router", "multicast", "shared seed", "many rules"],
+)
+def test_loss_faults_drop_the_datagrams_that_the_simulator_drops(tmp_path, faults, settings):
+    assert not compare(on_ring(tmp_path, *settings, faults=faults), tmp_path).differences
+
+
 @pytest.mark.thorough
 def test_a_datagram_under_way_arrives_although_its_link_fails(tmp_path):
     """The path between the subnets takes 400 ms, and fails for good after 500."""

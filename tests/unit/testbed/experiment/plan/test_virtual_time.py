@@ -38,12 +38,28 @@ def test_hosts_refuse_settings_that_need_real_time_before_they_start(
         )
 
 
-@pytest.mark.parametrize(
-    "fault", [Fault("pause"), Fault("weather"), Fault("loss", loss_ratio=0.5)], ids=str
-)
+@pytest.mark.parametrize("fault", [Fault("pause"), Fault("weather")], ids=str)
 def test_faults_that_need_real_time_are_named(fault):
     cell = replace(loaded("latency").cells[0], faults=(fault,))
     assert virtual_time.find_real_time_need(cell) == f"the fault `{fault}`"
+
+
+@pytest.mark.parametrize(
+    ("settings", "router", "needs_real_time"),
+    [
+        ("protocol=push nodes=65", None, False),
+        ("protocol=push", "r0", False),
+        ("protocol=srm nodes=64", None, False),
+        ("protocol=srm nodes=65", None, True),
+        ("protocol=srm", "r0", True),
+    ],
+)
+def test_a_loss_fault_needs_real_time_only_if_copies_would_be_lost_together(
+    settings, router, needs_real_time
+):
+    fault = Fault("loss", loss_ratio=0.5, router=router)
+    cell = replace(loaded("latency", *settings.split()).cells[0], faults=(fault,))
+    assert bool(virtual_time.find_real_time_need(cell)) == needs_real_time
 
 
 def test_a_link_may_go_down_unless_routes_go_around_it():
