@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import fields, replace
 from typing import Any
 from weakref import WeakKeyDictionary
@@ -41,10 +42,28 @@ def read_conditions(tables: RunTables) -> Mapping[int, Conditions]:
             )
             for index, cell in cells.items()
         }
+        for index, node in _find_fixed_sources(tables).items():
+            with suppress(GraphError):  # the cell's topology is not installed on this machine
+                host = conditions[index].graph.hosts[node].name
+                conditions[index] = replace(conditions[index], source_host=host)
         _cache[tables] = {
             index: _add_link_use(cell, tables, index) for index, cell in conditions.items()
         }
     return _cache[tables]
+
+
+def _find_fixed_sources(tables: RunTables) -> dict[int, int]:
+    """Returns the source node of each cell in which a script's valid multicasts all had one."""
+    origins = tables.manifest.get("script", {}).get("origins")
+    if not origins:
+        return {}
+    runs = tables.valid_runs().query("kind == 'dissemination'")
+    sources = runs["run"].map({each["run"]: each["source"] for each in origins})
+    fixed = {}
+    for cell, nodes in sources.groupby(runs["cell"]):
+        if nodes.nunique() == 1:
+            fixed[int(str(cell))] = int(nodes.iloc[0])
+    return fixed
 
 
 def _collect_routers_counting_returns(tables: RunTables) -> dict[int, frozenset[str]]:

@@ -109,6 +109,9 @@ class Conditions:
     """The name that a script has given to these conditions."""
     is_live: bool = False
     """Whether the runs come from a script or the interactive prompt."""
+    source_host: str = ""
+    """The host at which a script has started all multicasts of the cell; empty if there is none.
+    It is not a setting, because runs from different sources share a cell."""
     result: str = ""
     """The name or timestamp of the stored result that contains the cell. It is set only if a plot
     shows several results."""
@@ -263,7 +266,7 @@ class Conditions:
             or has_timed_fault
             # `turns` marks a kind of fault that switches on and off periodically.
             or any(fault.record.turns or fault.kind == "leave" for fault in self.faults)
-            or impairment_effects.any_has_effect(self.impairments, "delays", "throttles")
+            or self.has_delay_or_rate
         )
 
     # The network
@@ -388,6 +391,11 @@ class Conditions:
     @property
     def longest_delay_ms(self) -> float:
         return self.delay_ms[1]
+
+    @property
+    def has_delay_or_rate(self) -> bool:
+        """Returns whether links take time, so that results depend on the length of a round."""
+        return impairment_effects.any_has_effect(self.impairments, "delays", "throttles")
 
     @property
     def has_bursts(self) -> bool:

@@ -167,6 +167,8 @@ class Row(TypedDict, total=False):
     # Only in some rows
     _point: Mapping[str, Any]
     """In a sweep, the value of each swept key."""
+    has_delay_or_rate: bool
+    """Whether links take time, so that the figures depend on the length of a round."""
     has_shared_loss: bool
     """Whether packets are lost before the last link to a host. It is only present if true."""
     reach_shares: dict[str, float]

@@ -244,6 +244,8 @@ def _add_conditions(row: dict[str, Any], conditions: Conditions) -> None:
     row["other_losses"] = list_other_losses([conditions])
     if not conditions.loses_only_at_receivers:  # packets are also lost before their last link
         row["has_shared_loss"] = True
+    if conditions.has_delay_or_rate:
+        row["has_delay_or_rate"] = True
 
 
 def _add_metrics(

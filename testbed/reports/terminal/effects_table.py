@@ -136,6 +136,8 @@ def prepare_comparison(found: Comparison) -> tuple[Answer, list[Column], list[st
         sample = "".join(sample_line.describe_sample(table.grid) for table in answer.tables)
         notes = text_tables.list_comparison_notes(found, sample)
         rows = [cell.row for table in answer.tables for cell in table.grid.cells]
+        if (length := sample_line.describe_round(rows)) and length not in " ".join(notes):
+            notes.append(length)
         unexplained = {row.label: row.figure.metric for row in found.rows if not row.note}
         for label, metric in unexplained.items():
             if period := run_kinds.describe_load_period(metric, rows):
@@ -251,7 +253,8 @@ def _write_caption(
         yield f"ratios are relative to {base}"
     yield from _describe_workload_and_loss(table, rows)
     subjects = {subject for note in table.notes for subject in note.about}
-    if ROUND_LENGTH in subjects or any(column.needs_round for column in columns):
+    needs_round = ROUND_LENGTH in subjects or any(column.needs_round for column in columns)
+    if needs_round or sample_line.describe_round(rows):
         yield measurement_checks.describe_rounds_of_rows(rows)
     if hidden := [cell.row for cell in table.failed if cell not in cells]:
         coverage = table.measures[0].shown.share(hidden[0]) if table.measures else 0

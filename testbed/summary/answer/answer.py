@@ -98,6 +98,9 @@ class Answer:
                 if period := run_kinds.describe_load_period(measure.figure.metric, rows):
                     texts.append(f"the load is averaged {period}")
                     break
+        if texts:
+            rows = [row for table in self.single_cells for row in table.rows]
+            texts.append(sample_line.describe_round(rows))
         return " ".join(make_sentences(texts))
 
     @property

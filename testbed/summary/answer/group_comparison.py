@@ -14,7 +14,7 @@ from testbed.evaluation.effects.differences import Difference, GroupDifferences,
 from testbed.records.code_changes import describe_code_changes
 from testbed.summary.answer import assembly, metric_lines
 from testbed.summary.answer.answer import Answer
-from testbed.summary.conditions import fault_line
+from testbed.summary.conditions import fault_line, save_lines
 from testbed.summary.notes import MISSING_LOADS
 from testbed.summary.verdicts import bound_claims
 
@@ -88,12 +88,16 @@ def describe_groups(compared: GroupDifferences) -> Comparison:
     has_short_names = has_user_names or is_within_run or names == changed.get("protocol")
     labels = names if has_short_names else ("A", "B")
 
-    cells, in_virtual_time = [], []
+    cells, in_virtual_time, sources = [], [], []
     for side, group in enumerate(compared.groups):
         conditions = [read_conditions(group.tables)[pair.rows[side]["cell"]] for pair in pairs]
         cells += conditions
         if "clock" not in changed and any(cell.skips_idle_time for cell in conditions):
             in_virtual_time.append(group.protocol or side_labels[side])
+        by_cell = {pair.rows[side]["cell"]: c for pair, c in zip(pairs, conditions, strict=True)}
+        if fixed := save_lines.describe_sources(by_cell.values()):
+            sources.append(f"source of {labels[side]}: {fixed}")
+    answer = replace(answer, remarks=[*answer.remarks, *sources])
     unmeasurable = []
     if not any(MISSING_LOADS in note.about for note in answer.caveats):
         rows = [row for pair in pairs for row in pair.rows]

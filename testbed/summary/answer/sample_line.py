@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from testbed.evaluation.effects import chosen_metrics
 from testbed.evaluation.effects.axes import Grid, TableCell
-from testbed.evaluation.rows import figures, percentile_entries, row_settings
+from testbed.evaluation.rows import figures, measurement_checks, percentile_entries, row_settings
 from testbed.evaluation.rows.cell_row import Row
 from testbed.spelling import join_or_count, join_words
 from testbed.summary.answer import remark_lines
@@ -41,6 +41,13 @@ def describe_sample(
     if cells:
         conditions = grid.conditions(cells, with_size=with_size, more=fan_out)
     return f"{number} {runs} {conditions}".strip()
+
+
+def describe_round(rows: Sequence[Row]) -> str:
+    """Says how long a round lasts if links have a delay or rate, because even a time in rounds then
+    depends on it. Otherwise returns ""."""
+    is_needed = any(row.get("has_delay_or_rate") for row in rows)
+    return measurement_checks.describe_rounds_of_rows(rows) if is_needed else ""
 
 
 def _name_method(row: Row) -> str:

@@ -357,13 +357,12 @@ def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
     """Returns the footnote on the conditions: the settings that all cells share, and settings that
     vary but have no axis, line or panel."""
     shown_settings = (*layout.x, *layout.hue, *layout.shade, *layout.col)
-    shows_seconds = (
-        any(map(measurement_checks.is_in_seconds, layout.y)) and "round_s" not in shown_settings
-    )
+    shows_seconds = any(map(measurement_checks.is_in_seconds, layout.y))
+    but = ["round_s"] if "round_s" in shown_settings else []
     conditions = [cell.conditions for cell in cells]
     in_bytes = any(map(measurement_checks.is_in_bytes, layout.y))
     footnote = captions.describe_conditions(
-        conditions, in_seconds=shows_seconds, in_bytes=in_bytes, with_paired=False
+        conditions, but, in_seconds=shows_seconds, in_bytes=in_bytes, with_paired=False
     )
     if count_combinations(cells, ["protocol"]) == 1:
         footnote = f"Protocol: {rename(cells[0].conditions.protocol)}. {footnote}"

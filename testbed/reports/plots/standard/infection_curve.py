@@ -227,12 +227,14 @@ def _make_footnote(
     )
     if counts == "1":
         shown = f"A single run per {unit}: a multicast from one host."
+    stated = []
     if len({f"{each.round_s:.3g}" for each in series}) > 1:
+        stated = ["round_s"]
         lengths = describe_round_lengths((each.cell.protocol, each.round_s) for each in series)
         shown += f" The {lengths}."
     return (
         f"{shown} {'Predicted: the independent reference. ' if has_prediction else ''}"
-        f"{absences}{captions.describe_conditions(cells)}"
+        f"{absences}{captions.describe_conditions(cells, stated)}"
         f"{selection.describe_omitted_cells(tables, cells)}"
     )
 

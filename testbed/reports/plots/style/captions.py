@@ -16,6 +16,7 @@ from testbed.records.tables import UNRECORDED
 from testbed.reports.plots.style import text_fitting, theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.summary.conditions.fault_line import list_fault_sentences
+from testbed.summary.conditions.save_lines import describe_sources
 from testbed.verdicts.selection import ComparableRuns
 from topologies.links import impairment_effects
 
@@ -47,9 +48,9 @@ def describe_conditions(
     with_paired: bool = True,
 ) -> str:
     """Returns sentences for a footnote with the settings that all cells share, except the settings
-    in `but`, and with their network and faults. A plot `in_seconds` also gets the length of a
-    round, and one `in_bytes` the size of a payload. `with_paired` adds the settings that change
-    with the size."""
+    in `but`, and with their network and faults. The length of a round follows if the plot is
+    `in_seconds`, or if links have a delay or rate. A plot `in_bytes` gets the size of a payload.
+    `with_paired` adds the settings that change with the size."""
     cells = [
         cell
         for each in drawn
@@ -67,12 +68,15 @@ def describe_conditions(
         sentences.append(f"Settings: {'; '.join(fixed.values())}")
     if with_paired:
         sentences += _describe_paired_settings(cells, but)
+    if sources := describe_sources(cells):
+        sentences.append(f"Source: {sources}")
     if faults := _describe_faults(cells):
         sentences.append(f"Faults: {faults}")
     rounds = describe_round_lengths(
         (cell.protocol, each) for cell in cells for each in cell.rounds_s
     )
-    if in_seconds and rounds:
+    needs_round = in_seconds or any(cell.has_delay_or_rate for cell in cells)
+    if needs_round and rounds and "round_s" not in but:
         sentences.append(rounds[0].upper() + rounds[1:])
     return " ".join(f"{sentence}." for sentence in sentences)
 

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 import testbed
+from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.conditions import Conditions
 from testbed.errors import UsageError
 from testbed.evaluation.effects import differences, groups
@@ -18,7 +19,9 @@ from testbed.records.tables import RunTables
 from testbed.reports.export import frames
 from testbed.reports.plots.general import cells as plot_cells
 from testbed.reports.plots.general import labels, layout
+from testbed.reports.plots.style import captions
 from testbed.reports.plots.view import View
+from testbed.summary.answer import group_comparison
 from testbed.summary.conditions import save_lines
 from testbed.verdicts import selection
 
@@ -47,6 +50,50 @@ def as_script(tables: RunTables, *cells: dict[str, Any], runs_before=(0, REPEATS
         for table in (tables.runs.assign(loss_ratio=0.0), tables.batches)
     )
     return replace(tables, manifest=manifest, runs=runs, batches=batches)
+
+
+def with_sources(tables: RunTables, first: list[int], second: list[int]) -> RunTables:
+    """The runs of each of the two cells take turns in starting at these nodes."""
+    tables = as_script(tables, {}, {"loss_ratio": 0.8})
+    tables.manifest["script"]["origins"] = [
+        {"run": run, "gossip": "only", "source": nodes[run % len(nodes)]}
+        for run, cell in zip(tables.runs["run"], tables.runs["cell"], strict=True)
+        for nodes in [(first, second)[cell]]
+    ]
+    return tables
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "text"),
+    [
+        ([0], [0], "h1 for all multicasts"),
+        ([0], [7], "fixed in each configuration (h1 and h8)"),
+        ([0, 1], [7], "fixed in 1 of 2 configurations (h8)"),
+        ([0, 1], [0, 7], ""),
+    ],
+)
+def test_the_screen_and_the_caption_name_a_fixed_source(simulated, first, second, text) -> None:
+    tables = with_sources(simulated, first, second)
+    assert [*save_lines.describe_saves(tables)] == ([f"source:  {text}"] if text else [])
+    caption = captions.describe_conditions(cell_conditions.read_conditions(tables).values())
+    assert caption.partition("Source: ")[2].rstrip(".") == text
+
+
+def test_a_comparison_names_the_side_with_a_fixed_source(simulated: RunTables) -> None:
+    sides = [groups.Group("one", simulated), groups.Group("two", with_sources(simulated, [0], [0]))]
+    remarks = group_comparison.describe_groups(differences.compare_groups(*sides)).remarks
+    assert [each for each in remarks if "source" in each] == ["source of B: h1 for all multicasts"]
+
+
+@pytest.mark.parametrize("link", ["loss_ratio=0.1", "delay_ms=20", "rate_mbit=10"])
+def test_links_that_take_time_add_the_length_of_a_round(tmp_path, capsys, link: str) -> None:
+    settings = {"nodes": 4, "level1": link, "round_s": 0.3, "repeats": 2, "seed": 1, "plots": False}
+    result = testbed.simulate("latency", protocol="push", results=tmp_path, **settings)
+    capsys.readouterr()
+    result.show()
+    caption = captions.describe_conditions(cell_conditions.read_conditions(result.tables).values())
+    for text in capsys.readouterr().out, caption:
+        assert ("round lasts 0.3 s" in " ".join(text.split())) == ("loss" not in link)
 
 
 def test_saves_that_differ_in_one_row_get_a_line(simulated: RunTables) -> None:
