@@ -8,6 +8,7 @@ import ast
 import os
 import re
 import sys
+import tempfile
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import lru_cache, partial
@@ -58,6 +59,18 @@ def source_of(topo: Any) -> tuple[str, str] | None:
 
     make = topo if topo is kind else lambda: topo
     return kind.__name__, script_topology.source_of(make, kind.__name__)
+
+
+def build_topo(topo: Any, **values: Any) -> Graph:
+    """Returns the graph of a `Topo`, as an experiment reads it. `values` are the parameters of a
+    Mininet script. Raises GraphError."""
+    source = source_of(topo)
+    assert source is not None
+    name, content = source
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, f"{name}.py")
+        path.write_text(content)
+        return catalog.build(str(path), **values)
 
 
 def _resolve_path(name: str) -> Path:

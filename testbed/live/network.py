@@ -3,6 +3,7 @@
 Its state is in `network_state`, and `impairments` changes its links.
 """
 
+import inspect
 import os
 from contextlib import suppress
 from functools import cached_property
@@ -11,6 +12,8 @@ from socket import AF_INET, SOCK_DGRAM
 from socket import socket as Socket
 from typing import Any
 
+import mininet.link
+import mininet.net
 import mininet.topo
 lazy import pandas as pd
 
@@ -37,6 +40,7 @@ from testbed.live.saving.description import Origin
 from topologies import catalog
 from topologies.graph import Graph
 from topologies.parameters.signature import fill
+lazy from testbed.emulator import topology_files
 lazy from testbed.experiment.files.networks import make_networkx_builder
 lazy from testbed.live.gossip import Gossip, get_gossip_state
 lazy from testbed.live.link_losses import tabulate_losses
@@ -194,7 +198,7 @@ class Network(InstrumentedNetwork):
     its class, or a networkx graph. Without one, add nodes and links as in Mininet. `nodes` is the
     number of hosts, and `loss_ratio` (0..1) is the packet loss added to every path. Other keyword
     arguments are topology parameters. If you pass a `Topo` instance or no topology, they are passed
-    to Mininet instead.
+    to Mininet instead, except in virtual time, which reads a `Topo` like a Mininet script.
 
     With `clock="skip"`, real packets cross the routers, but the agents run in virtual time, which
     passes only while the script waits for the gossip. With a `seed` for `start_gossip`, the results
@@ -223,16 +227,14 @@ class Network(InstrumentedNetwork):
         """The loss that `start` must add to the hosts' links. A graph already includes it."""
         if isinstance(topology, type) and issubclass(topology, mininet.topo.Topo):
             topology, parameters = topology(**parameters), {}
-        if topology is None or isinstance(topology, mininet.topo.Topo):
-            if clock == "skip":
-                raise UsageError(
-                    'clock="skip": a Topo, or a network built node by node, needs real time; give '
-                    'the name of a topology or the path of a Mininet script, or use clock="real"'
-                )
-            if nodes is not None:
-                raise UsageError(f"nodes={nodes}: a Topo defines its own hosts; omit nodes")
+        is_mininet = topology is None or isinstance(topology, mininet.topo.Topo)
+        if is_mininet and nodes is not None:
+            raise UsageError(f"nodes={nodes}: a Topo defines its own hosts; omit nodes")
+        if is_mininet and clock == "real":
             parameters = {"link": TCLink, **parameters}
         else:
+            if is_mininet:
+                parameters = _check_virtual_time_topo(topology, parameters)
             is_built_in = isinstance(topology, str) and topology in catalog.names()
             topology = _build_graph(topology, nodes, self._loss_to_add, parameters)
             if clock == "skip":
@@ -322,12 +324,28 @@ def get_gossips(network: InstrumentedNetwork) -> list[Gossip]:
     return network._gossips
 
 
+def _check_virtual_time_topo(topo: Any, parameters: dict[str, Any]) -> dict[str, Any]:
+    """Returns the topology parameters of a `Topo` in virtual time. Raises `UsageError` without a
+    `Topo`, and for an option of Mininet, which does not build that network."""
+    if topo is None:
+        raise UsageError(
+            'clock="skip": a network built node by node needs real time; give a Topo or the name '
+            'of a topology, or use clock="real"'
+        )
+    parameters = {**parameters}
+    if parameters.get("link") in (TCLink, mininet.link.TCLink):  # this is the default
+        del parameters["link"]
+    if options := parameters.keys() & inspect.signature(mininet.net.Mininet).parameters:
+        virtual_time.reject(f"the Mininet option {min(options)}")
+    return parameters
+
+
 def _build_graph(
     topology: Any, nodes: int | None, loss_ratio: float, parameters: dict[str, Any]
 ) -> Graph:
     if isinstance(topology, os.PathLike):
         topology = str(Path(topology).expanduser().absolute())
-    if not (isinstance(topology, str) or catalog.is_networkx(topology)):
+    if not (isinstance(topology, str | mininet.topo.Topo) or catalog.is_networkx(topology)):
         kind = type(topology).__name__
         raise UsageError(f"topology: a {kind}; give a name, a path, a Topo or a networkx graph")
     arguments = {"loss_ratio": loss_ratio, **parameters}
@@ -337,6 +355,8 @@ def _build_graph(
     with as_usage_error():
         if isinstance(topology, str):
             return catalog.build(topology, **arguments)
+        if isinstance(topology, mininet.topo.Topo):
+            return topology_files.build_topo(topology, **arguments)
         build = make_networkx_builder(topology)
         return build(**fill(build, arguments, only_used=True))
 

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pandas as pd
 import pytest
-from mininet.topolib import TreeTopo
 
 import testbed
 from testbed.emulator.lab import attach
@@ -302,8 +301,6 @@ def test_ctrl_c_during_a_wait_loses_no_run_and_leaves_no_process(start_network, 
 def test_features_that_need_real_time_are_rejected(start_network) -> None:
     with pytest.raises(UsageError, match="duplicate_ratio needs real time"):
         testbed.Network("two_subnets", clock="skip", level1={"duplicate_ratio": 0.1})
-    with pytest.raises(UsageError, match="a Topo"):
-        testbed.Network(TreeTopo(), clock="skip")
     with pytest.raises(UsageError, match="clock='fast'"):
         testbed.Network("two_subnets", clock="fast")
     net = start_network("two_subnets", nodes=4, level1={"delay_ms": 5}, clock="skip")
