@@ -55,13 +55,15 @@ def advise_on_fraction(
     """Returns why a claim is open for lack of runs, and the change that would decide it, or None.
 
     `met` counts the valid runs that meet the limit, and `runs` includes void runs. Runs are not
-    independent if they had the same random faults, or used the same launch (*start*) of an external
-    program. `draws` is then the number of independent samples, and otherwise 0.
+    independent if they had the same random faults or seed, or used the same launch (*start*) of an
+    external program. `draws` is then the number of independent samples, and otherwise 0.
     """
     if not draws:
         if change := _suggest_runs(bound, met, runs):
             return TOO_FEW_RUNS, change
         return _describe_needed_runs(met, bound.share), None
+    if conditions.is_live:
+        return fault_draws.describe_repeated_seeds(met.trials, draws), None
     if fault_draws.is_program_start(conditions):
         reason = fault_draws.describe_shortage(met.trials, draws, of_program=True)
         return reason, _suggest_starts(bound, met, draws, runs, conditions.run.concurrent or 1)
@@ -133,9 +135,12 @@ def advise_on_mean(
     total = more_runs.scale_settings({"repeats": cell.runs}, factor)
     sample, enough = f"{runs:,} {'runs' if runs > 1 else 'run'}", f"{total['repeats']:,}"
     change = Change("Add runs", total)
-    if samples < runs:
+    is_live = cell.cells[0].is_live
+    if samples < runs and is_live:
+        sample += f" with {samples:,} {'seeds' if samples > 1 else 'seed'}"
+    elif samples < runs:
         sample += f" in {samples:,} {'batches' if samples > 1 else 'batch'}"
-    if samples < runs and not fault_draws.is_program_start(cell.cells[0]):
+    if samples < runs and not (is_live or fault_draws.is_program_start(cell.cells[0])):
         sequential = more_runs.scale_settings({"repeats": samples}, factor)
         enough = f"{sequential['repeats']:,} sequential runs"
         change = Change("Run them sequentially", {"concurrent": 1, **sequential})

@@ -7,6 +7,7 @@ import pytest
 import testbed
 from testbed.analysis.queries import fault_draws
 from testbed.claims import registry
+from testbed.evaluation.entry import evaluate
 from testbed.evaluation.rows import cell_summary
 from testbed.records.tables import RunTables
 
@@ -17,7 +18,10 @@ pytestmark = pytest.mark.long
 def simulated(tmp_path_factory: pytest.TempPathFactory) -> RunTables:
     settings = {"nodes": 8, "loss_ratio": [0, 0.5], "repeats": 40, "seed": 1, "plots": False}
     results = tmp_path_factory.mktemp("seeds")
-    return testbed.simulate("latency", protocol="push", results=results, **settings).tables
+    expect = ["rounds_to_all <= 30 in 70% of the runs", "mean rounds_to_all <= 30"]
+    return testbed.simulate(
+        "latency", protocol="push", results=results, expect=expect, **settings
+    ).tables
 
 
 def as_script(tables: RunTables, seeds: int) -> RunTables:
@@ -38,6 +42,17 @@ def test_an_interval_rests_on_the_seeds_of_its_row(simulated: RunTables) -> None
 def test_a_seed_may_return_in_another_row(simulated: RunTables) -> None:
     assert not fault_draws.find_cells_with_repeated_seeds(as_script(simulated, 40))
     assert fault_draws.find_cells_with_repeated_seeds(as_script(simulated, 39)) == {0, 1}
+
+
+def test_two_seeds_confirm_no_limit(simulated: RunTables) -> None:
+    """Two samples cannot confirm 70%, because 0.7 * 0.7 is far above 5%."""
+    many, few = (
+        [each for each in evaluate(as_script(simulated, seeds)).verdicts if each.claim == "expect"]
+        for seeds in (40, 2)
+    )
+    assert len(few) == 4 and all(each.verdict == "inconclusive" for each in few)
+    assert all("2 seeds" in " ".join(each.reasons) for each in few)
+    assert any(each.verdict != "inconclusive" for each in many)
 
 
 def test_one_seed_decides_no_built_in_claim(simulated: RunTables) -> None:
