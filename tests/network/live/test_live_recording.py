@@ -179,7 +179,7 @@ def test_less_than_a_round_is_not_scaled_up(start_network, tmp_path: Path) -> No
     gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("centralized")
     gossip.measure_spread(3)
     result = gossip.save(results=tmp_path, plots=False)
-    figure = result.plot(x="time", y="core_packets_per_round")
+    figure = result.plot(x="time", y="core_packets_per_round", size="column")
     assert [*figure.axes[-1].lines[0].get_ydata()] == pytest.approx([3 * 4] * 2)
     assert "shorter than a round" in figure.caption
 

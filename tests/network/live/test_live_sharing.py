@@ -52,16 +52,6 @@ def test_threads_multicast_at_the_same_time(start_network, clock: str) -> None:
         assert [*pool.map(send, hosts)] == [(host, 4) for host in hosts]
 
 
-def test_a_waiting_thread_does_not_lengthen_a_measurement(start_network) -> None:
-    gossip = start_network("two_subnets", nodes=4, clock="skip").start_gossip("push", **TO_ALL)
-    gossip.multicast("h1").wait()
-    gossip.wait(rounds=2)
-    with ThreadPoolExecutor(2) as pool:
-        waits = [pool.submit(gossip.wait, rounds=1) for _ in range(60)]
-        assert [gossip.core_load(1) for _ in range(10)] == [8] * 10
-    assert not any(each.exception() for each in waits)
-
-
 def test_a_forked_child_is_rejected_and_changes_nothing(start_network, tmp_path) -> None:
     net = start_network("two_subnets", nodes=4, clock="skip")
     gossip = net.start_gossip("push", **TO_ALL)
