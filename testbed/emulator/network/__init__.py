@@ -1,8 +1,8 @@
 """Mininet's classes, implemented with netlink. `net` defines `Network`.
 
-A graph is built in bulk (`bulk_build`). Any other network is built one piece at a time (`nodes`,
-`links`, `switches`). `tclinks` and `impaired_links` are links with loss and delay, and
-`teardown` and `cleanup` remove a network.
+A graph is built in bulk (`bulk_build`), if the machine has the `capacity`. Any other network is
+built one piece at a time (`nodes`, `links`, `switches`). `tclinks` and `impaired_links` are links
+with loss and delay, and `teardown` and `cleanup` remove a network.
 """
 
 from testbed.emulator.network.links import Intf, Link

@@ -21,7 +21,14 @@ from mininet.node import NullController
 from testbed.emulator import shaping
 from testbed.emulator.kernel import open_files
 from testbed.emulator.lab import attach
-from testbed.emulator.network import bulk_build, class_overrides, pings, stopping, teardown
+from testbed.emulator.network import (
+    bulk_build,
+    capacity,
+    class_overrides,
+    pings,
+    stopping,
+    teardown,
+)
 from testbed.emulator.network.impaired_links import take_link_errors
 from testbed.emulator.network.iperf import iperf
 from testbed.emulator.network.links import Intf, Link, cut_to_mtu
@@ -31,10 +38,6 @@ from testbed.emulator.network.switches import Bridge
 from testbed.emulator.routing import addressing, neighbour_tables
 from testbed.errors import ShapingError, UsageError
 from topologies.graph import Graph
-
-# Descriptors that a build opens besides one for each node's namespace: sockets of routers, files, a
-# shell's pty.
-_SPARE_DESCRIPTORS = 128
 
 _MININET_DESCRIPTORS = 16_384
 """The limit of open files that stock Mininet sets."""
@@ -83,7 +86,7 @@ class Network(mininet.net.Mininet):
     def build(self) -> None:
         """Creates all nodes and links. A failure leaves nothing behind.
 
-        Raises UsageError if the limit of open files is too low, ShapingError if no backend supports
+        Raises UsageError if open files or memory are lacking, ShapingError if no backend supports
         the impairments here, and TestbedError with the kernel's reason if it rejects a request.
         """
         try:
@@ -96,7 +99,7 @@ class Network(mininet.net.Mininet):
             raise
 
     def _build(self, graph: Graph) -> None:
-        _raise_descriptor_limit(len(graph.hosts) + len(graph.routers))
+        capacity.reserve(graph)
         if self._shaped:
             shaping.choose(graph)  # fails early if no backend supports the impairments
         self._wrap_built_network(bulk_build.make(graph, self._ipv6), graph)
@@ -332,14 +335,3 @@ def _copy_address(intf: Any, end: bulk_build.End) -> None:
     if end.address is not None:
         intf.ip, intf.prefixLen = str(end.address), end.length
         intf.has_fixed_addresses = True
-
-
-def _raise_descriptor_limit(nodes: int) -> None:
-    """Raises this process's limit of open files to what this many nodes need. Fails with UsageError
-    if the hard limit is too low."""
-    wanted = nodes + _SPARE_DESCRIPTORS
-    limit = open_files.raise_limit(wanted)
-    if limit < wanted:
-        raise UsageError(
-            f"{nodes} nodes need {wanted} open files, but the limit is {limit}; {open_files.REMEDY}"
-        )

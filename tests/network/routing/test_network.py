@@ -392,8 +392,9 @@ def test_a_build_that_fails_leaves_nothing(monkeypatch: pytest.MonkeyPatch) -> N
 
 def test_more_nodes_than_open_files_are_refused() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (1000, 1000))  # above what this process has open
+    # 1,000 hosts, 6 files for each of 3 routers, and 256 spare files.
     with pytest.raises(
-        UsageError, match="1003 nodes need 1131 open files, but the limit is 1000; raise"
+        UsageError, match="1,000 hosts needs 1274 open files, but the limit is 1000; raise"
     ):
         Network(two_subnets.build(hosts=1000)).build()
 
