@@ -5,6 +5,7 @@ The files are described in Linux's `admin-guide/cgroup-v2`, and for version 1 in
 `admin-guide/cgroup-v1/memory` and `scheduler/sched-bwc`. Swap space is left out.
 """
 
+import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -56,6 +57,17 @@ def read_memory_limits(root: Path = _ROOT) -> Iterator[tuple[int, int]]:
                 cached = sum(int(size) for name, size in lines if name in caches)
                 used = max(int(_read_or_empty(group / use_file) or 0) - cached, 0)
                 yield limit, max(limit - used, 0)
+
+
+def free_bytes(root: Path = _ROOT) -> int:
+    """Returns the free memory of the machine, or of the control group if that has less. On macOS,
+    which compresses and swaps as needed, there is no limit."""
+    try:
+        fields = (root / "proc/meminfo").read_text(encoding="ascii").split()
+    except FileNotFoundError:
+        return sys.maxsize
+    free = int(fields[fields.index("MemAvailable:") + 1]) * 1024
+    return min([free, *(left for _, left in read_memory_limits(root))])
 
 
 def _list_group_folders(controller: str, root: Path) -> set[Path]:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 import os
 import sys
-from pathlib import Path
 
 from testbed import control_groups
 from testbed.errors import UsageError
@@ -41,14 +40,3 @@ def memory_bytes() -> int:
     """Returns the total memory of the machine, or the container's limit if that is lower."""
     installed = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     return min([installed, *(limit for limit, _ in control_groups.read_memory_limits())])
-
-
-def free_bytes(root: Path = Path("/")) -> int:
-    """Returns the free memory of the machine, or of the control group if that has less. On macOS,
-    which compresses and swaps as needed, there is no limit."""
-    try:
-        fields = (root / "proc/meminfo").read_text(encoding="ascii").split()
-    except FileNotFoundError:
-        return sys.maxsize
-    free = int(fields[fields.index("MemAvailable:") + 1]) * 1024
-    return min([free, *(left for _, left in control_groups.read_memory_limits(root))])

@@ -1,6 +1,6 @@
 """Rejects simulations that do not fit into this machine's memory."""
 
-from testbed import machine
+from testbed import control_groups
 from testbed.errors import UsageError
 from testbed.spelling import spell_option
 
@@ -8,7 +8,7 @@ from testbed.spelling import spell_option
 def check_memory(nodes: int, bytes_per_node: int, free: int | None = None) -> None:
     """Raises UsageError if the nodes need more memory than is free, and names the size that
     fits."""
-    free = machine.free_bytes() if free is None else free
+    free = control_groups.free_bytes() if free is None else free
     if nodes * bytes_per_node > free:
         fits = free // bytes_per_node
         raise UsageError(
@@ -21,7 +21,7 @@ def check_memory(nodes: int, bytes_per_node: int, free: int | None = None) -> No
 def check_setting(name: str, value: int, needed_bytes: float) -> None:
     """Raises UsageError if results that grow with a setting need more memory than is free, and
     names the value that fits."""
-    if needed_bytes > (free := machine.free_bytes()):
+    if needed_bytes > (free := control_groups.free_bytes()):
         raise UsageError(
             f"{name} = {value} needs {_format_gigabytes(needed_bytes)} of memory for the results, "
             f"but only {_format_gigabytes(free)} are free; lower {name} to "

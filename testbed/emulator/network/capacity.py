@@ -4,7 +4,7 @@ The kernel cannot swap out a namespace, so a network that does not fit would mak
 possibly those of other programs.
 """
 
-from testbed import machine
+from testbed import control_groups
 from testbed.emulator.kernel import open_files
 from testbed.errors import UsageError
 from topologies.graph import Graph
@@ -32,7 +32,8 @@ def reserve(graph: Graph, further_bytes: float = 0) -> None:
         raise UsageError(
             f"{name} needs {needed_files} open files, but the limit is {limit}; {open_files.REMEDY}"
         )
-    needed_bytes, free_bytes = (hosts + routers) * NODE_BYTES + further_bytes, machine.free_bytes()
+    needed_bytes = (hosts + routers) * NODE_BYTES + further_bytes
+    free_bytes = control_groups.free_bytes()
     if needed_bytes > free_bytes:
         raise UsageError(
             f"{name} needs about {needed_bytes / 1e9:.3g} GB of memory, but only "

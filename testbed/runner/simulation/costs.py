@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from agents import large_messages
-from testbed import machine
+from testbed import control_groups
 from testbed.experiment import Cell
 from testbed.experiment.plan import saturation
 from testbed.experiment.plan.replicates import compute_concurrency, warm_up_s
@@ -95,7 +95,7 @@ def fitting_processes(cells: Sequence[Cell]) -> int:
         cell.nodes * (HOST_BYTES + _STEP_BYTES * _estimate_queued_per_node(cell)) for cell in cells
     )
     events = PART_EVENTS + max(expected_events(cell) / count_runs(cell) for cell in cells)
-    return machine.free_bytes() // 2 // int(nodes + events * EVENT_BYTES)
+    return control_groups.free_bytes() // 2 // int(nodes + events * EVENT_BYTES)
 
 
 def check_length(cells: Sequence[Cell], *, thin: bool = False) -> None:

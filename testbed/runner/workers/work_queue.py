@@ -14,7 +14,7 @@ from multiprocessing.connection import Connection, Pipe
 from struct import Struct
 from typing import Any, Self
 
-from testbed import machine
+from testbed import control_groups, machine
 from testbed.child_process import ChildProcess
 from testbed.emulator.lab import GRACE_S
 from testbed.errors import TestbedError
@@ -34,7 +34,7 @@ _INDEX = Struct("H")
 def count_affordable_workers(further_bytes: int = 0) -> int:
     """Returns how many workers this machine has processors and free memory for, at least 1. Each
     needs `further_bytes` on top of the usual memory of a process."""
-    fitting = machine.free_bytes() // (PROCESS_BYTES + further_bytes) - 1
+    fitting = control_groups.free_bytes() // (PROCESS_BYTES + further_bytes) - 1
     return max(1, min(machine.count_processors(), fitting))
 
 

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from testbed import experiment, machine
+from testbed import control_groups, experiment
 from testbed.emulator.network import Network, bulk_build
 from testbed.errors import UsageError
 from testbed.progress import Progress
@@ -23,7 +23,7 @@ def emulate(folder: Path, *settings: str) -> Path:
 
 
 def test_a_network_needs_memory_for_each_node(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(machine, "free_bytes", lambda: 300_000_000)
+    monkeypatch.setattr(control_groups, "free_bytes", lambda: 300_000_000)
     monkeypatch.setattr(bulk_build, "make", Mock(side_effect=AssertionError))
     message = r"two_subnets with 1,000 hosts needs about 0\.381 GB of memory, but only 0\.3 GB are"
     with pytest.raises(UsageError, match=message):  # 1,003 nodes of 380 kB
@@ -42,7 +42,7 @@ def test_a_network_needs_memory_for_each_node(monkeypatch: pytest.MonkeyPatch) -
 def test_an_experiment_checks_its_largest_network_before_it_builds_the_first(
     settings: list[str], needed_gb: float, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(machine, "free_bytes", lambda: 100_000_000)
+    monkeypatch.setattr(control_groups, "free_bytes", lambda: 100_000_000)
     monkeypatch.setattr(bulk_build, "make", Mock(side_effect=AssertionError))
     with pytest.raises(UsageError, match=f"needs about {needed_gb} GB of memory"):
         emulate(tmp_path, *settings)

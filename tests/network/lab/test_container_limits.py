@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 def limits() -> tuple[int, int, int]:
     ask = "from testbed import machine; print(machine.count_processors())"
     processors = int(subprocess.check_output([sys.executable, "-c", ask]))
-    return processors, machine.memory_bytes(), machine.free_bytes()
+    return processors, machine.memory_bytes(), control_groups.free_bytes()
 
 
 def test_the_limits_hold_in_a_lab_and_for_its_programs() -> None:

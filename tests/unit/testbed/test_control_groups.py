@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from testbed import control_groups
 from testbed.control_groups import read_memory_limits, read_processor_quotas
 
 
@@ -49,3 +50,23 @@ def test_version_1_limits_memory_too(tmp_path: Path) -> None:
         "memory/a/memory.stat": "inactive_file 1\ntotal_inactive_file 45\ntotal_active_file 5",
     }
     assert [*read_memory_limits(machine(tmp_path, "4:memory:/a\n0::/", files))] == [(100, 60)]
+
+
+def write_memory_files(root: Path, limit: str | None = None, used: str = "0") -> Path:
+    (root / "proc").mkdir()
+    (root / "proc/meminfo").write_text("MemTotal: 99 kB\nMemFree: 5 kB\nMemAvailable: 40 kB\n")
+    if limit is not None:
+        (root / "sys/fs/cgroup").mkdir(parents=True)
+        (root / "sys/fs/cgroup/memory.max").write_text(limit + "\n")
+        (root / "sys/fs/cgroup/memory.current").write_text(used + "\n")
+    return root
+
+
+@pytest.mark.parametrize(
+    ("limit", "used", "free"),
+    [(None, "0", 40960), ("max", "0", 40960), ("30000", "10000", 20000), ("10", "20", 0)],
+)
+def test_free_memory_respects_the_kernel_and_the_control_group_limit(
+    tmp_path: Path, limit: str | None, used: str, free: int
+) -> None:
+    assert control_groups.free_bytes(write_memory_files(tmp_path, limit, used)) == free

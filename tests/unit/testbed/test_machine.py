@@ -9,8 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from testbed import machine
-
 pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -83,23 +81,3 @@ def test_the_pytest_plugin_loads_on_windows(tmp_path: Path) -> None:
         WINDOWS, tmp_path, "import pytest_testbed; print(pytest_testbed._find_emulation_obstacle())"
     )
     assert "need Linux" in done.stdout, done.stderr
-
-
-def write_memory_files(root: Path, limit: str | None = None, used: str = "0") -> Path:
-    (root / "proc").mkdir()
-    (root / "proc/meminfo").write_text("MemTotal: 99 kB\nMemFree: 5 kB\nMemAvailable: 40 kB\n")
-    if limit is not None:
-        (root / "sys/fs/cgroup").mkdir(parents=True)
-        (root / "sys/fs/cgroup/memory.max").write_text(limit + "\n")
-        (root / "sys/fs/cgroup/memory.current").write_text(used + "\n")
-    return root
-
-
-@pytest.mark.parametrize(
-    ("limit", "used", "free"),
-    [(None, "0", 40960), ("max", "0", 40960), ("30000", "10000", 20000), ("10", "20", 0)],
-)
-def test_free_memory_respects_the_kernel_and_the_control_group_limit(
-    tmp_path: Path, limit: str | None, used: str, free: int
-) -> None:
-    assert machine.free_bytes(write_memory_files(tmp_path, limit, used)) == free

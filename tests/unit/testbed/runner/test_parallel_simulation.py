@@ -13,7 +13,7 @@ from rich.console import Console
 from rich.file_proxy import FileProxy
 
 from agents import registry
-from testbed import experiment, machine
+from testbed import control_groups, experiment
 from testbed.child_process import ChildProcess
 from testbed.progress import Progress
 from testbed.runner import simulation
@@ -150,7 +150,7 @@ def test_a_child_writes_past_the_progress_bar(monkeypatch, capfd):
 
 
 def test_little_memory_means_one_process(tmp_path, monkeypatch, simulated_here):
-    monkeypatch.setattr(machine, "free_bytes", lambda: 10**8)  # one process takes 65 MB
+    monkeypatch.setattr(control_groups, "free_bytes", lambda: 10**8)  # one process takes 65 MB
     files(small(), tmp_path, 2)
     assert simulated_here == [*range(1, 9)]
 

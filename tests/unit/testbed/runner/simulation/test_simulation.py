@@ -14,7 +14,7 @@ import pytest
 
 from agents import registry
 from agents.seeds import derive_seed
-from testbed import experiment, machine
+from testbed import control_groups, experiment
 from testbed.analysis import metrics
 from testbed.cli import main
 from testbed.errors import PluginWarning, UsageError
@@ -240,7 +240,7 @@ def test_simulated_evidence_alone_is_verified_at_best(tmp_path: Path) -> None:
 def test_more_nodes_than_fit_are_refused_before_anything_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(machine, "free_bytes", lambda: 10_000)
+    monkeypatch.setattr(control_groups, "free_bytes", lambda: 10_000)
     with pytest.raises(UsageError, match=r"nodes = 8 needs .* nodes fit"):
         simulation.run(small(tmp_path), folder=tmp_path / "r", progress=Progress())
     assert not (tmp_path / "r").exists()

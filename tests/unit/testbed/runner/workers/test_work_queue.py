@@ -9,7 +9,7 @@ import threading
 
 import pytest
 
-from testbed import errors, machine
+from testbed import control_groups, errors, machine
 from testbed.progress import Progress
 from testbed.runner.workers import work_queue
 from testbed.runner.workers.work_queue import WorkQueue
@@ -74,5 +74,5 @@ def test_workers_need_processors_and_memory(
     processors: int, free_gb: int, workers: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(machine, "count_processors", lambda: processors)
-    monkeypatch.setattr(machine, "free_bytes", lambda: free_gb * 10**9)
+    monkeypatch.setattr(control_groups, "free_bytes", lambda: free_gb * 10**9)
     assert work_queue.count_affordable_workers() == workers
