@@ -96,7 +96,7 @@ def describe_groups(compared: GroupDifferences) -> Comparison:
             in_virtual_time.append(group.protocol or side_labels[side])
         by_cell = {pair.rows[side]["cell"]: c for pair, c in zip(pairs, conditions, strict=True)}
         if fixed := save_lines.describe_sources(by_cell.values()):
-            sources.append(f"source of {labels[side]}: {fixed}")
+            sources.append(f"Source of {labels[side]}: {fixed}.")
     answer = replace(answer, remarks=[*answer.remarks, *sources])
     unmeasurable = []
     if not any(MISSING_LOADS in note.about for note in answer.caveats):

@@ -82,7 +82,7 @@ def test_the_screen_and_the_caption_name_a_fixed_source(simulated, first, second
 def test_a_comparison_names_the_side_with_a_fixed_source(simulated: RunTables) -> None:
     sides = [groups.Group("one", simulated), groups.Group("two", with_sources(simulated, [0], [0]))]
     remarks = group_comparison.describe_groups(differences.compare_groups(*sides)).remarks
-    assert [each for each in remarks if "source" in each] == ["source of B: h1 for all multicasts"]
+    assert [text for text in remarks if "Source" in text] == ["Source of B: h1 for all multicasts."]
 
 
 @pytest.mark.parametrize("link", ["loss_ratio=0.1", "delay_ms=20", "rate_mbit=10"])
