@@ -18,6 +18,7 @@ from typing import Any
 import topologies
 from agents.user_code import run_as_module
 from testbed.emulator import script_imports
+from testbed.emulator.kernel import open_files
 from testbed.errors import TestbedError, UsageError
 from topologies import catalog
 from topologies.model.errors import GraphError
@@ -146,7 +147,7 @@ def describe_error(error: BaseException, path: Path) -> str:
     where, words = locate_in_script(_list_frames(error), path), str(error)
     if isinstance(error, SyntaxError) and error.filename and error.lineno:
         where, words = f"{Path(error.filename).name}: line {error.lineno}", error.msg
-    words = " ".join(words.split())
+    words = open_files.add_remedy(" ".join(words.split()), error)
     if _PYTHON_2.search(words):
         return f"{where}: this is Python 2 ({words}); convert it to Python 3, for example with 2to3"
     kind = "" if isinstance(error, TestbedError | GraphError) else type(error).__name__

@@ -777,7 +777,7 @@ def test_switches_that_start_one_by_one_wait_for_the_spanning_tree(shell, rest):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("step", [""], ids=["namespaces"])
+@pytest.mark.parametrize("step", ["", ".cmd('true')"], ids=["namespaces", "shells"])
 def test_the_limit_of_open_files_comes_with_its_remedy(shell, step):
     script = f"""
 import resource
