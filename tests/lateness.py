@@ -47,11 +47,11 @@ def assert_in_time(measured_s: float, limit_s: float, planned_s: float = 0) -> N
 
 def assert_healthy(tables: RunTables) -> None:
     """Asserts that the runs may be judged."""
-    complaints = tables.health["reasons"]
+    errors = tables.health["reasons"]
     if health.void_only_for_lateness(tables.health, tables.runs):
         round_s = tables.runs.loc[tables.runs["voided"], "round_s"].min()
-        raise Late("; ".join(complaints), health.MAX_LATE_SHARE * round_s)
-    assert tables.health["ok"] and not complaints, complaints
+        raise Late("; ".join(errors), health.MAX_LATE_SHARE * round_s)
+    assert tables.health["ok"] and not errors, errors
 
 
 def reasons(folder: Path) -> str:

@@ -120,15 +120,15 @@ def _check_row(
         each for (run, _), each in zip(values, results, strict=True) if not run.hosts["missed"]
     ]
     breaches, keeping = range(final.count({False}), broke + 1), range(final.count({True}), kept + 1)
-    complaint = f"{row}: of {trials} runs, {kept} kept it, and {broke} broke it"
+    message = f"{row}: of {trials} runs, {kept} kept it, and {broke} broke it"
     if row["measured"] not in ("", "not run"):
         measured = re.fullmatch(rf"({NUMBER})(?: \[\S+, \S+\])?", row["measured"])
         counts = [trials - each for each in breaches] if row["verdict"] == "refuted" else keeping
-        require(measured and any(shows(measured[1], n / trials, 0.005) for n in counts), complaint)
+        require(measured and any(shows(measured[1], n / trials, 0.005) for n in counts), message)
     if row["verdict"] == "holds":
-        require(kept and bdtrc(kept - 1, trials, share) <= ALPHA, complaint)
+        require(kept and bdtrc(kept - 1, trials, share) <= ALPHA, message)
     elif row["verdict"] == "refuted":
-        require(broke and bdtr(trials - broke, trials, share) <= ALPHA, complaint)
+        require(broke and bdtr(trials - broke, trials, share) <= ALPHA, message)
     else:
         require(row["verdict"] == "open", f"the verdict is not understood: {row}")
     return frozenset(f"{each} of {trials} runs broke it" for each in breaches)

@@ -19,9 +19,9 @@ class Untrue(AssertionError):
     """The output says something that is false, or that the reader does not understand."""
 
 
-def require(fact: object, complaint: str) -> None:
+def require(fact: object, message: str) -> None:
     if not fact:
-        raise Untrue(complaint)
+        raise Untrue(message)
 
 
 def number(text: str) -> float:

@@ -165,8 +165,8 @@ def change_cables() -> Outcome:
 
         def change(words: str) -> None:
             if words.startswith("tc "):
-                status, _, complaint = tc_emulation.execute(net["h1"].netns, words.split()[1:])
-                assert not status, complaint
+                status, _, error = tc_emulation.execute(net["h1"].netns, words.split()[1:])
+                assert not status, error
             else:
                 eval(words, {"net": net})
 

@@ -23,8 +23,8 @@ class Shown(NamedTuple):
 
 
 def _run_tc(node: Any, words: str) -> None:
-    status, _, complaint = tc_emulation.execute(node.netns, ["qdisc", *words.split()])
-    assert not status, complaint
+    status, _, error = tc_emulation.execute(node.netns, ["qdisc", *words.split()])
+    assert not status, error
 
 
 def _show(net: Any) -> Shown:
@@ -99,15 +99,15 @@ def remove_a_queue() -> Shown:
         for change in "delay 2ms", "loss 1%":
             _run_tc(net["h1"], f"change dev h1-eth0 root netem {change}")
             _type(net, "gossip push", "rumor")
-            text += f"{change}: {_get_complaint(net)}\n"
+            text += f"{change}: {_get_error(net)}\n"
         _run_tc(net["h1"], "del dev h1-eth0 root")
         text += _type(net, "loss 10% h2", "counters", "gossip push", "rumor", "counters")
-        text += f"without: {_get_complaint(net)}\n"
+        text += f"without: {_get_error(net)}\n"
         _type(net, "loss 0 h1 r1", "gossip push", "rumor")
-        return Shown({}, f"{text}restored: {_get_complaint(net)}\n")
+        return Shown({}, f"{text}restored: {_get_error(net)}\n")
 
 
-def _get_complaint(net: Any) -> str:
+def _get_error(net: Any) -> str:
     return net._gossips[-1]._state.controller.balance.get_result(0, 2**63).error
 
 

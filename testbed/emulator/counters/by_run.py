@@ -94,7 +94,7 @@ class RunCounters:
         self._switches: dict[str, SetSwitch] = {}
         self._cleared = dict.fromkeys(self._names, 0)
         """The plain counter of each router when its set was emptied."""
-        self._complaints: dict[str, str] = {}
+        self._errors: dict[str, str] = {}
         with ExitStack() as stack:
             for router, names in self._names.items():
                 netns = net.get(router).netns
@@ -127,7 +127,7 @@ class RunCounters:
             ) from error
         reading = RouterReading(router, self._names[router], time_ns, elements)
         if (keyed := reading.packets) < due:
-            self._complaints[router] = (
+            self._errors[router] = (
                 f"{router}: counted {due} datagrams, but the per-run counters add up to {keyed}; "
                 "the counter set is full or was changed during the run; lower run.concurrent"
             )
@@ -136,7 +136,7 @@ class RunCounters:
     @property
     def miscounted(self) -> list[str]:
         """The routers whose counts by run have missed datagrams since `clear`."""
-        return [*self._complaints]
+        return [*self._errors]
 
     def clear(self) -> list[str]:
         """Resets the counts. Returns an error for each router that has missed datagrams since the
@@ -144,8 +144,8 @@ class RunCounters:
         for router, reader in self._readers.items():
             self._switches[router].flush("ip", TABLE, "traffic")
             self._cleared[router] = reader.read_packets("datagrams")
-        complaints, self._complaints = [*self._complaints.values()], {}
-        return complaints
+        errors, self._errors = [*self._errors.values()], {}
+        return errors
 
     def close(self) -> None:
         """Closes the sockets. The counters end with the namespaces."""

@@ -40,19 +40,19 @@ def capture_packets(router: Any, file: Path, bridges: Collection[str] = ()) -> I
     """Writes each packet that arrives at a router into a file. Yields a list, to which an error is
     added on exit if the capture is incomplete. The devices in `bridges` are ignored, because their
     packets have already arrived at one of their ports."""
-    complaints: list[str] = []
+    errors: list[str] = []
     command = [sys.executable, "-I", "-S", "-B", __file__, str(file.absolute()), *bridges]
     process = router.popen(command, stdout=subprocess.PIPE, stderr=None)
     if not process.stdout.readline():  # it prints a line when it listens
         raise TestbedError(f"cannot capture packets at {router.name}; see the error above")
     try:
-        yield complaints
+        yield errors
     finally:
         process.send_signal(signal.SIGTERM)
         lost = process.communicate()[0].decode().strip()
         if lost != "0":
             what = f"up to {lost} packets are missing" if lost else "the capture ended too early"
-            complaints.append(f"{file.name}: {what}")
+            errors.append(f"{file.name}: {what}")
 
 
 def write_capture(path: str, bridges: Collection[str]) -> int:

@@ -22,7 +22,7 @@ NAMES = {OWN: "", REST: "other ", PIECES: "fragments of "}
 UDP = PROTOCOLS["udp"]
 
 MOST_PROTOCOLS = 8
-"""The most protocols on one way through a router. A full set causes a complaint."""
+"""The most protocols on one way through a router. A full set causes an error."""
 
 
 def type_names() -> dict[str, str]:

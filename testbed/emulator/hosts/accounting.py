@@ -185,7 +185,7 @@ class Accounting:
         loss_ratio_errors = achieved_loss.describe_wrong_ratios(
             self._shaping.by_ratio(independent=True)
         )
-        return causes + self._unplanned_loss.complaints + loss_ratio_errors, datagrams_sent
+        return causes + self._unplanned_loss.errors + loss_ratio_errors, datagrams_sent
 
     def _explain_uncounted_losses(self) -> list[str]:
         """Returns the likely cause, if one is known, of losses that no drop counter has recorded.

@@ -45,7 +45,7 @@ os.register_at_fork(after_in_child=changing._at_fork_reinit)  # type: ignore[att
 
 _cables: dict[int, Cable] = {}
 """All cables of this process, by the index of their bridge."""
-_complaints: list[str] = []
+_errors: list[str] = []
 """Those of the shapers that cables have closed."""
 _indices = itertools.count(_BRIDGE_INDEX, 4)
 """No two cables have the same indices. So an interface tells its cable, whatever its name."""
@@ -212,10 +212,10 @@ class Cable:
         old, before = self.shaping, self.count_sides()
         keeps_seed = backend and backend.changes and backend.name == old.backend
         seed = old.seed if keeps_seed else self.draw_seed()
-        resets, complaints = old.resets.copy(), old.list_errors()
+        resets, errors = old.resets.copy(), old.list_errors()
         self.shaping = reshape(old, self, backend, ports, seed)
         if self.shaping is not old:
-            _complaints.extend(complaints)
+            _errors.extend(errors)
         for side, port in enumerate(ports):
             key = port.router, port.way
             if self.shaping is not old or old.resets[key] > resets[key]:
@@ -246,7 +246,7 @@ class Cable:
             del _cables[self._index]
         if self._carrier:
             self._carrier.forget(self.netns)
-        _complaints.extend(self.shaping.list_errors())
+        _errors.extend(self.shaping.list_errors())
         self.shaping.close()
         os.close(self.netns)
         self.netns = -1
@@ -255,8 +255,8 @@ class Cable:
 def take_link_errors() -> list[str]:
     """Returns the unplanned packet loss of the cables that were closed or got another backend since
     the last call."""
-    taken = _complaints.copy()
-    _complaints.clear()
+    taken = _errors.copy()
+    _errors.clear()
     return taken
 
 

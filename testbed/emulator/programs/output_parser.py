@@ -27,7 +27,7 @@ JSON_KINDS = {
 _ERROR = re.compile(
     r"[\w.]*(Error|Exception)\b|panic: |fatal error: |thread .* panicked|\S+:\d+:in .*\)$"
 )
-_COMPLAINT = re.compile(
+_ERROR = re.compile(
     r"\b(error|exception|invalid|malformed|cannot|could not|failed to|unable to)\b", re.IGNORECASE
 )
 
@@ -138,8 +138,8 @@ def find_uncaught_error(lines: Sequence[str]) -> str:
 def find_error_line(lines: Sequence[str]) -> str:
     """Returns the latest uncaught error, or else the latest line that reads like an error, or
     ""."""
-    complaints = (line for line in reversed(lines) if _COMPLAINT.search(strip_terminal_codes(line)))
-    return find_uncaught_error(lines) or next(complaints, "")
+    errors = (line for line in reversed(lines) if _ERROR.search(strip_terminal_codes(line)))
+    return find_uncaught_error(lines) or next(errors, "")
 
 
 def _parse_json_events(line: str) -> Iterator[ProgramEvent]:

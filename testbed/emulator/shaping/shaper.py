@@ -233,7 +233,7 @@ class Shaper:
         ]
 
     def discard_losses(self) -> None:
-        """Removes any overload so far from `complaints`."""
+        """Removes any overload so far from `list_errors`."""
         if self._backend is not None and not self._backend.dead():
             self._forgiven = self._backend.dropped(self._net)
 

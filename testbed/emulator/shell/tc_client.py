@@ -41,9 +41,9 @@ def _send_command(address: str, netns: str, flags: list[str], words: list[str]) 
         server.connect(address)
         question = json.dumps([os.getcwd(), flags, words]).encode()
         socket.send_fds(server, [question], [namespace.fileno()])
-        status, output, complaint = json.load(server.makefile())
+        status, output, stderr = json.load(server.makefile())
     sys.stdout.write(output)
-    sys.stderr.write(complaint)
+    sys.stderr.write(stderr)
     return int(status)
 
 

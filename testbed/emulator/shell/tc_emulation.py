@@ -106,16 +106,16 @@ def install(
     def answer_call(netns: int, folder: str, flags: list[str], words: list[str]) -> Answer:
         command = f"`tc {' '.join(words)}`"
         try:
-            status, output, complaint = execute(netns, words, flags, folder)
+            status, output, stderr = execute(netns, words, flags, folder)
         except Exception as error:  # the thread must go on, or every later `tc` would hang
             if impossible and not _may_fail(netns, words):
                 impossible(ShapingError(f"{command}: {error}"))
             return 2, "", f"tc: {error}\n"
         if status and failed and _parse_verb(words) in ("add", "change", "replace"):
-            failed(f"{command} failed: {''.join(complaint.strip().splitlines()[:1])}")
-        elif failed and _REPLACES in complaint:
-            failed(f"{command} replaces{complaint.partition(_REPLACES)[2].rstrip()}")
-        return status, output, complaint
+            failed(f"{command} failed: {''.join(stderr.strip().splitlines()[:1])}")
+        elif failed and _REPLACES in stderr:
+            failed(f"{command} replaces{stderr.partition(_REPLACES)[2].rstrip()}")
+        return status, output, stderr
 
     _answer_call = answer_call
     serve_own_nodes()
@@ -167,10 +167,10 @@ def execute(netns: int, words: list[str], flags: Sequence[str] = (), folder: str
         if name and devices and _parse_verb(words):
             devices[0].take_over()
             return devices[0].change(words)
-        status, output, complaint = _run_real_tc(netns, [*flags, *words], folder)
+        status, output, stderr = _run_real_tc(netns, [*flags, *words], folder)
         for device in devices if words and "qdisc".startswith(words[0]) else ():
             output = device.without_placeholders(output)
-        return status, output, complaint
+        return status, output, stderr
 
 
 @dataclass
@@ -209,9 +209,9 @@ class Device:
             if "loss" in queue:  # `set_loss` may have changed it since
                 del queue[queue.index("loss") : queue.index("loss") + 2]
             queue += netem_options.format_loss(self.cable.impairment(self._side))
-            status, _, complaint = self._change(["qdisc", "replace", "dev", self.name, *queue])
+            status, _, stderr = self._change(["qdisc", "replace", "dev", self.name, *queue])
             if status:
-                raise ShapingError(f"{self.name}: {' '.join(queue)}: {complaint.strip()}")
+                raise ShapingError(f"{self.name}: {' '.join(queue)}: {stderr.strip()}")
             if not is_netem_missing():
                 self.cable.impair(self._side, PERFECT)
 
@@ -219,7 +219,7 @@ class Device:
         """Carries out a command that adds, changes or deletes a queue, a class or a filter."""
         queues = self.queues()
         earlier = self.netems(queues)
-        status, output, complaint = self._change(words)
+        status, output, stderr = self._change(words)
         if self.cable and self._made and not self._made.keys() & earlier.keys():
             self.cable.reset_counts(self._side)
         # Older kernels refuse an `add` in the place of a queue of another kind.
@@ -227,11 +227,11 @@ class Device:
         lost = [each for each in queues.qdiscs if each not in remaining]
         if lost and _parse_verb(words) == "add":
             kinds = " and ".join("netem" if each in earlier else each.kind for each in lost)
-            complaint += (
+            stderr += (
                 f"{_REPLACES} {kinds} on {self.name}, whose options no longer apply; use `tc "
                 "qdisc change` to modify a queue\n"
             )
-        return status, output, complaint
+        return status, output, stderr
 
     def _change(self, words: list[str]) -> Answer:
         queues = self.queues()

@@ -17,7 +17,7 @@ class UnplannedLoss:
     """Collects messages on one network's unplanned losses, and which losses are expected."""
 
     def __init__(self, graph: Graph) -> None:
-        self.complaints: list[str] = []
+        self.errors: list[str] = []
         self.excused = 0
         """Datagrams that found a socket full while a fault had stopped its agent."""
         self.unplugged: set[str] = set()
@@ -27,9 +27,9 @@ class UnplannedLoss:
         self._stood: KernelCounts | None = None
 
     def mark_losses(self, stood: KernelCounts, kills: Mapping[int, int]) -> None:
-        """Adds a message to `complaints` for each unplanned loss since the last count, and starts a
-        new count at the reading `stood`."""
-        self.complaints += self.found(stood, kills)
+        """Adds a message to `errors` for each unplanned loss since the last count, and starts a new
+        count at the reading `stood`."""
+        self.errors += self.found(stood, kills)
         self.discard_losses(stood)
 
     def found(self, stood: KernelCounts, kills: Mapping[int, int]) -> list[str]:

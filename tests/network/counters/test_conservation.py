@@ -55,7 +55,7 @@ class Bench:
             )
         }
 
-    def complaints(self) -> list[str]:
+    def list_errors(self) -> list[str]:
         return [str(each) for each in imbalances(self.graph, self.terms(), self.agents())]
 
 
@@ -71,7 +71,7 @@ def test_every_datagram_of_a_lossy_network_is_accounted_for() -> None:
     with Network(LOSSY) as net:
         bench = Bench(net, LOSSY)
         bench.sockets.send(EVERY_PAIR, types=3, count=1500)
-        assert bench.complaints() == []
+        assert bench.list_errors() == []
         found = bench.terms()
         assert sum(host.sent for host in found.hosts.values()) == 16 * 1500
         assert sum(host.looped for host in found.hosts.values()) == 4 * 1500
@@ -91,7 +91,7 @@ def test_copies_damage_and_full_queues_are_accounted_for_on_every_link() -> None
         bench.sockets.send(EVERY_PAIR, types=3, count=150)
         found = bench.terms()
         assert bench.shaping.held() == 0
-        assert bench.complaints() == []
+        assert bench.list_errors() == []
         ways = [found.hosts["h1"].lost, found.hosts["h1"].lost_up]
         ways.append(found.routers["r0"].ports["d-r2"].lost)
         assert all(way.copies and way.udp for way in ways)
@@ -112,7 +112,7 @@ def test_datagrams_for_a_closed_port_or_a_full_socket_are_accounted_for() -> Non
         del bench.sockets.sockets[1]
         bench.sockets.sockets.insert(1, unused(net))
         bench.sockets.drain()
-        assert bench.complaints() == []
+        assert bench.list_errors() == []
         found = bench.terms()
         assert found.hosts["h2"].no_port > 500
         assert found.hosts["h3"].overflows > 500
@@ -176,10 +176,8 @@ def test_datagrams_of_another_program_are_noticed() -> None:
         bench.sockets.send([(0, 2)], count=10)
         bench.sockets.sockets[1].sendto(b"\0", (str(graph.hosts[2].address), PORT))
         bench.sockets.drain()
-        complaints = bench.complaints()
-    assert complaints[0].startswith(
-        "h2, sending: 1 datagrams are unaccounted for: 1 sent against 0"
-    )
+        errors = bench.list_errors()
+    assert errors[0].startswith("h2, sending: 1 datagrams are unaccounted for: 1 sent against 0")
 
 
 def test_counter_differences_between_two_readings_balance() -> None:

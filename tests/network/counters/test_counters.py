@@ -40,8 +40,8 @@ def test_counts_at_the_core_equal_a_capture_to_the_packet() -> None:
             )
             assert left.lost() == right.lost() == 0
         rows = counted.read("r0")
-        complaints = counted.list_errors()
-    assert complaints == []
+        errors = counted.list_errors()
+    assert errors == []
     assert {(row.input, row.type): row.packets for row in rows} == {
         (came, kind): packets for (came, kind, _), packets in captured.items()
     }
@@ -130,8 +130,8 @@ def test_a_set_that_was_full_is_noticed() -> None:
         sockets.send([(0, 1)], types=2, count=100)
         assert counted.list_errors() == []
         sockets.send([(0, 1)], types=3, count=300)
-        complaints = counted.list_errors()
-    assert complaints == [
+        errors = counted.list_errors()
+    assert errors == [
         "r1: counted 400 datagrams, but the per-type counters add up to 300; the counter set is "
         "full or was changed during the run"
     ]
@@ -195,7 +195,7 @@ def test_a_set_may_be_longer_than_a_message_to_the_kernel() -> None:
     )
 
 
-def test_traffic_between_two_readings_causes_no_complaint(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_traffic_between_two_readings_causes_no_error(monkeypatch: pytest.MonkeyPatch) -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
         counted, sockets = routers.install(net, graph), Sockets(net, graph)

@@ -57,7 +57,7 @@ def an_agent_sends_twice_what_it_writes_down(session: Session) -> None:
 
 
 def run(wrong: Wrong, trace: Path) -> str:
-    """The complaints of a session with loss in which something goes wrong."""
+    """The errors of a session with loss in which something goes wrong."""
     order = StartCommand(
         1, 1, "push", {"fan_out": 2, "retention": "forever"}, "free", 0.1, "all", payload_bytes=64
     )

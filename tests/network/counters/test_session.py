@@ -103,7 +103,7 @@ def test_core_counts_equal_tcpdump_to_the_packet(tmp_path: Path, graph: Graph, l
     assert seen == Counter({PUSH: sum(count.packets for count in counts)})
 
 
-def test_agents_that_keep_sending_cause_a_complaint_and_no_crash(
+def test_agents_that_keep_sending_cause_an_error_and_no_crash(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("testbed.emulator.hosts.accounting.DRAIN_S", 0.3)
@@ -113,8 +113,8 @@ def test_agents_that_keep_sending_cause_a_complaint_and_no_crash(
         session.wait_until_idle()
         session.stop([1])
         report = session.finish()
-    (complaint,) = report.errors
-    assert "agents were still sending" in complaint
+    (error,) = report.errors
+    assert "agents were still sending" in error
 
 
 def test_counters_balance_under_loss(tmp_path: Path) -> None:
@@ -129,7 +129,7 @@ def test_counters_balance_under_loss(tmp_path: Path) -> None:
     assert 0 < lost["dropped"] < lost["offered"]
 
 
-def test_a_loss_ratio_other_than_the_requested_one_causes_a_complaint(tmp_path: Path) -> None:
+def test_a_loss_ratio_other_than_the_requested_one_causes_an_error(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=8, loss_ratio=0.5), ["push"], tmp_path) as session:
         spread(session, 0.8)
         # The kernel keeps 0.5, which the books explain; but the harness is to have asked for 0.2.
@@ -137,8 +137,8 @@ def test_a_loss_ratio_other_than_the_requested_one_causes_a_complaint(tmp_path: 
             key: replace(port, impairment=Impairment(loss_ratio=0.2))
             for key, port in session.shaping.wanted.items()
         }
-        (complaint,) = session.finish().errors
-    assert complaint.startswith("configured loss 0.2, measured 0.")
+        (error,) = session.finish().errors
+    assert error.startswith("configured loss 0.2, measured 0.")
 
 
 def test_counters_balance_when_every_link_has_a_delay(tmp_path: Path) -> None:
@@ -158,10 +158,10 @@ def test_datagrams_refused_by_a_router_are_reported_as_unplanned_loss(tmp_path: 
         session.wait_until_idle()
         session.net.get("r1").cmd("ip route del default")
         run_until(session, 3, lambda: refused(session) > 1)
-        (complaint,) = session.finish().errors
+        (error,) = session.finish().errors
     assert re.match(
         r"s1 to r1: (\d+) datagrams were lost unexpectedly \(at most \1 rejected by r1\)",
-        complaint,
+        error,
     )
 
 
@@ -190,8 +190,8 @@ def test_losses_before_a_trial_count_and_losses_during_it_do_not(
         refuse(session, 4)
         session.discard_losses()
         assert 0 < before < refused(session)
-        (complaint,) = session.finish().errors
-    assert complaint.startswith(f"s1 to r1: {before} datagrams were lost")
+        (error,) = session.finish().errors
+    assert error.startswith(f"s1 to r1: {before} datagrams were lost")
 
 
 def test_losses_count_again_once_a_downed_link_is_back_up(tmp_path: Path) -> None:
@@ -203,9 +203,9 @@ def test_losses_count_again_once_a_downed_link_is_back_up(tmp_path: Path) -> Non
         refuse(session, 6)
         session.mark_links_up()
         after = refused(session)
-        (complaint,) = session.finish().errors
+        (error,) = session.finish().errors
     assert 0 < before < after
-    assert complaint.startswith(f"s1 to r1: {after - before} datagrams were lost")
+    assert error.startswith(f"s1 to r1: {after - before} datagrams were lost")
 
 
 def test_a_queue_process_that_dies_voids_the_run(tmp_path: Path) -> None:
@@ -224,8 +224,8 @@ def test_a_queue_process_that_dies_voids_the_run(tmp_path: Path) -> None:
             deaths = session.deaths()
         assert "exited with status -9, so its hosts are disconnected" in deaths[0].text
         session.stop([1])
-        complaints = session.finish().errors
-    assert any("queue process" in each for each in complaints)
+        errors = session.finish().errors
+    assert any("queue process" in each for each in errors)
 
 
 def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
@@ -264,8 +264,8 @@ def test_counters_detect_datagrams_of_another_program(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         h1, h2 = session.net.get("h1", "h2")
         h1.cmd(f"echo garbage > /dev/udp/{h2.IP()}/9000")
-        complaints = session.finish().errors
-    assert "another program" in "\n".join(complaints), complaints
+        errors = session.finish().errors
+    assert "another program" in "\n".join(errors), errors
 
 
 @pytest.mark.thorough

@@ -107,12 +107,12 @@ def test_a_repeated_cell_takes_no_numbers_of_another_network(tmp_path, monkeypat
 def test_a_failed_final_check_voids_the_runs_of_its_network_only(tmp_path, monkeypatch):
     finish = Session.finish
 
-    def complain(session):
+    def add_error(session):
         report = finish(session)
         report.errors.extend(["a datagram is missing"] * (session.graph.nodes == 8))
         return report
 
-    monkeypatch.setattr(Session, "finish", complain)
+    monkeypatch.setattr(Session, "finish", add_error)
     runs = emulate(load(tmp_path), tmp_path).runs
     assert list(runs["run"]) == [*range(1, 13)]
     assert list(runs["voided"]) == list(runs["nodes"] == 8)

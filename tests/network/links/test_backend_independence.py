@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 
 def gossip(session: Session) -> list[str]:
-    """Lets all hosts send 100 datagrams or more. Returns the complaints."""
+    """Lets all hosts send 100 datagrams or more. Returns the errors."""
     options = {"fan_out": 4, "retention": "forever"}
     session.start([StartCommand(1, 1, "push", options, "free", 0.1, "all", payload_bytes=1000)])
     deadline = time.monotonic() + 60
@@ -66,13 +66,11 @@ def drop_at_all_hosts(session: Session) -> None:
         nft.close()
 
 
-def test_a_loss_at_many_places_is_one_complaint(tmp_path: Path) -> None:
+def test_a_loss_at_many_places_is_one_error(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=5), ["push"], tmp_path) as session:
         drop_at_all_hosts(session)
-        (complaint,) = gossip(session)
-    assert "datagrams are unaccounted for" in complaint and complaint.endswith(
-        "more in other counts)"
-    )
+        (error,) = gossip(session)
+    assert "datagrams are unaccounted for" in error and error.endswith("more in other counts)")
 
 
 def test_a_lan_that_keeps_arp_is_named_as_a_likely_cause(
@@ -85,8 +83,8 @@ def test_a_lan_that_keeps_arp_is_named_as_a_likely_cause(
         Session(graph, ["push"], tmp_path) as session,
     ):
         drop_at_all_hosts(session)
-        (complaint,) = gossip(session)
-    assert "arriving: the counts differ" in complaint and "gc_thresh3" in complaint
+        (error,) = gossip(session)
+    assert "arriving: the counts differ" in error and "gc_thresh3" in error
 
 
 def test_a_lan_whose_arp_netem_would_delay_is_rejected(

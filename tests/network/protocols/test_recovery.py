@@ -158,8 +158,8 @@ def test_a_loss_on_a_link_is_shared_by_all_behind_it() -> None:
             bench.members.listen(quiet_s=0.01)
             after = [each[0, groups.ALL] for each in bench.members.heard]
             patterns.append([now - then for now, then in zip(after, before, strict=True)])
-        complaints = bench.complaints()
-    assert complaints == []
+        errors = bench.list_errors()
+    assert errors == []
     for heard in patterns:
         assert heard[1:4] == [1, 1, 1]  # its own subnet: no link of routers on the way
         assert len({*heard[4:8]}) == 1 and len({*heard[8:12]}) == 1
@@ -180,6 +180,6 @@ def test_receivers_lose_a_multicast_independently() -> None:
             bench.members.listen(quiet_s=0.01)
             after = [each[0, groups.ALL] for each in bench.members.heard]
             patterns.add(tuple(now - then for now, then in zip(after, before, strict=True))[4:8])
-        complaints = bench.complaints()
-    assert complaints == []
+        errors = bench.list_errors()
+    assert errors == []
     assert len(patterns - {(0, 0, 0, 0), (1, 1, 1, 1)}) > 2

@@ -88,7 +88,7 @@ class Bench:
         self.multicast = Multicast(net, graph)
         self.members = Members(net, graph)
 
-    def complaints(self) -> list[str]:
+    def list_errors(self) -> list[str]:
         places = self.net, self.graph, self.counters, self.shaping
         found = kernel_counts.read(*places, None, self.multicast)
         agents = {
@@ -135,7 +135,7 @@ def test_after_a_link_was_down_multicasts_take_the_ways_of_before() -> None:
             for sender in range(DEEP.nodes):
                 bench.members.cast(sender, group)
         bench.members.listen()
-        assert bench.complaints() == []
+        assert bench.list_errors() == []
     for node in range(DEEP.nodes):
         mine = bench.members.hosts.member_of(node)
         others = [sender for sender in range(DEEP.nodes) if sender != node]
@@ -159,14 +159,14 @@ def test_copies_withheld_from_a_downed_link_are_counted_exactly(router: str | No
         for sender in range(DEEP.nodes - 1):
             bench.members.cast(sender, groups.ALL)
         bench.members.listen()
-        under_way = bench.complaints()
+        under_way = bench.list_errors()
         switch(link, "up")
         bench.multicast.resume(ports)
         for sender in range(DEEP.nodes):
             bench.members.cast(sender, groups.ALL)
         bench.members.listen()
         found = [bench.multicast.read(at).withheld[side] for at, side, _ in ports]
-        assert under_way == bench.complaints() == []
+        assert under_way == bench.list_errors() == []
     assert sum(found) == DEEP.nodes - 1
 
 
@@ -188,7 +188,7 @@ def test_each_router_makes_the_copies_that_the_simulator_makes(shape: str) -> No
                 bench.members.cast(sender, group)
                 count_copies(paths.tree(paths.network.home[sender], group).branches)
         bench.members.listen()
-        assert bench.complaints() == []
+        assert bench.list_errors() == []
         counts = {router.name: bench.multicast.read(router.name) for router in graph.routers}
     subnets = {subnet.name for subnet in graph.subnets}
     emulated: Counter[tuple[str, str]] = Counter()
@@ -242,7 +242,7 @@ def test_counts_at_the_core_equal_a_capture_and_the_simulator() -> None:
             ring.__exit__()
         rows = bench.counters.read(core)
         assert bench.counters.list_errors() == []
-        assert bench.complaints() == []
+        assert bench.list_errors() == []
     counted = {(row.input, row.output): row.packets for row in rows}
     simulated = {way: each.packets[1] for way, each in paths.crossings.items() if each.packets}
     assert counted == simulated
@@ -271,9 +271,9 @@ def test_every_copy_of_a_lossy_network_is_accounted_for(lan: Any) -> None:
                 bench.members.send(sender, (sender + 1 + turn) % graph.nodes)
             bench.members.listen(quiet_s=0.0)
         bench.members.listen()
-        complaints = bench.complaints()
+        errors = bench.list_errors()
         heard = sum(each.total() for each in bench.members.heard)
-    assert complaints == []
+    assert errors == []
     assert heard > 500
 
 
@@ -300,9 +300,9 @@ def test_a_delayed_multicast_meets_each_link_once_and_its_copies_go_on(lan: Any)
                 break
         bench.members.listen(quiet_s=0.2)
         counted = bench.shaping.counted()
-        complaints = bench.complaints()
+        errors = bench.list_errors()
         bench.shaping.close()
-    assert complaints == []
+    assert errors == []
     for host in graph.hosts:
         router = graph.router_of(host).name
         heard = bench.members.heard[host.node]
@@ -327,8 +327,8 @@ def test_a_copy_that_is_dropped_uncounted_is_noticed() -> None:
         for _ in range(20):
             bench.members.cast(0, groups.ALL)
         bench.members.listen()
-        complaints = bench.complaints()
-    assert [line.partition(":")[0] for line in complaints] == ["r2 to s5", "network"]
+        errors = bench.list_errors()
+    assert [line.partition(":")[0] for line in errors] == ["r2 to s5", "network"]
 
 
 def test_a_router_of_33_sides_hands_a_multicast_to_each() -> None:
@@ -339,6 +339,6 @@ def test_a_router_of_33_sides_hands_a_multicast_to_each() -> None:
         bench.members.cast(32, groups.ALL)
         bench.members.cast(0, 33)
         bench.members.listen()
-        assert bench.complaints() == []
+        assert bench.list_errors() == []
     heard = [dict(each) for each in bench.members.heard]
     assert heard == [*[{(32, groups.ALL): 1}] * 32, {(0, 33): 1}]

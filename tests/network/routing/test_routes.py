@@ -81,7 +81,7 @@ def test_multicasts_follow_the_spanning_tree_as_in_the_simulator():
                 bench.members.cast(sender, group)
                 paths.tree(paths.network.home[sender], group).carry(sender, 1, 3, None)
         bench.members.listen()
-        assert bench.complaints() == []
+        assert bench.list_errors() == []
         counted = on_links(bench.counters, graph)
     simulated = zip(graph.places, paths.traffic.amounts(graph, {1})[:, 0], strict=True)
     assert counted == {(a, b): packets for (a, b), packets in simulated if a != b and packets}
@@ -95,7 +95,7 @@ def test_a_route_may_have_more_routers_than_the_usual_ttl_allows():
         bench = test_conservation.Bench(net, graph)
         bench.sockets.send([*permutations(range(2))])
         assert bench.sockets.received == [1, 1]
-        assert bench.complaints() == []
+        assert bench.list_errors() == []
 
 
 @pytest.mark.thorough

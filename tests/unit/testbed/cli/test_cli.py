@@ -42,7 +42,7 @@ def no_lab(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(lab, "problem", refuse)
 
 
-def complaint(capsys: pytest.CaptureFixture[str], *arguments: str) -> str:
+def get_error(capsys: pytest.CaptureFixture[str], *arguments: str) -> str:
     """The one line on stderr of a command that exits with 2."""
     assert main(arguments) == 2
     streams = capsys.readouterr()
@@ -89,7 +89,7 @@ def complaint(capsys: pytest.CaptureFixture[str], *arguments: str) -> str:
 def test_a_wrong_argument_is_one_line_and_exits_with_2(
     arguments: list[str], words: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    line = complaint(capsys, *arguments)
+    line = get_error(capsys, *arguments)
     for word in words:
         assert word in line
 
@@ -261,7 +261,7 @@ def test_a_tilde_is_expanded_where_the_shell_does_not_expand_it(
 
 
 def test_a_tilde_with_an_unknown_user_is_refused(capsys: pytest.CaptureFixture[str]) -> None:
-    line = complaint(capsys, "simulate", "latency", "--results=~nobody-of-that-name/results")
+    line = get_error(capsys, "simulate", "latency", "--results=~nobody-of-that-name/results")
     assert "there is no such user; write ./~nobody-of-that-name/results" in line
 
 

@@ -16,12 +16,12 @@ class Router:
     name = "r0"
     popen = staticmethod(subprocess.Popen)
 
-with pcap.capture_packets(Router, pathlib.Path(sys.argv[1])) as complaints:
+with pcap.capture_packets(Router, pathlib.Path(sys.argv[1])) as errors:
     udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     udp.bind(("127.0.0.1", 7000))
     for size in range(20):
         udp.sendto(bytes(size), ("127.0.0.1", 7000))
-print(complaints)
+print(errors)
 """
 
 

@@ -13,7 +13,7 @@ Look = tuple[int, int]
 
 
 def waited(looks: Iterable[Look]) -> tuple[int, str]:
-    """Seconds until a wait of a patience of 5 s ends, with a look a second, and its complaint."""
+    """Seconds until a wait of a patience of 5 s ends, with a look a second, and its error."""
     rest = QuiescenceWait(5.0)
     for now_s, (held, datagrams) in enumerate(looks):
         if not rest.should_wait(now_s, held, (datagrams,)):
@@ -34,16 +34,16 @@ def test_a_backlog_is_waited_for_as_long_as_it_falls() -> None:
 
 @pytest.mark.parametrize("step", [0, 1])
 def test_a_backlog_that_does_not_fall_is_named(step: int) -> None:
-    seconds, complaint = waited((17, step * second) for second in range(99))
+    seconds, error = waited((17, step * second) for second in range(99))
     assert seconds == 6
-    assert complaint.startswith("17 packets were still queued")
-    assert "a link's rate is too low" in complaint
+    assert error.startswith("17 packets were still queued")
+    assert "a link's rate is too low" in error
 
 
 def test_datagrams_that_do_not_stop_are_named() -> None:
-    seconds, complaint = waited((0, second) for second in range(99))
+    seconds, error = waited((0, second) for second in range(99))
     assert seconds == 6
-    assert complaint.startswith("agents were still sending 5 s after the end of a run")
+    assert error.startswith("agents were still sending 5 s after the end of a run")
 
 
 def test_an_oscillating_backlog_does_not_extend_the_wait() -> None:

@@ -88,7 +88,7 @@ def test_the_error_above_a_stack_trace_is_found(error: str, trace: list[str]) ->
         (["errors: 0", "Sent: 4, Failed: 0"], None),
     ],
 )
-def test_a_complaint_is_found_among_other_lines(lines: list[str], found: int | None) -> None:
+def test_an_error_is_found_among_other_lines(lines: list[str], found: int | None) -> None:
     assert find_error_line(lines) == ("" if found is None else lines[found])
 
 

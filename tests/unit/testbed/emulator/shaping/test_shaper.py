@@ -35,16 +35,14 @@ def test_each_port_is_shaped_in_its_router() -> None:
     assert applied.backend == "fake"
 
 
-def test_discarded_losses_cause_no_complaint() -> None:
+def test_discarded_losses_cause_no_error() -> None:
     backend = Fake("fake")
     applied = shaping(backend)
     fresh = applied._backend
     assert isinstance(fresh, Fake)
     fresh.overflows = {"r1": 7, "r2": 0}
-    (complaint,) = applied.list_errors()
-    assert complaint.startswith(
-        "r1: the kernel dropped 7 packets because fake could not keep up; use"
-    )
+    (error,) = applied.list_errors()
+    assert error.startswith("r1: the kernel dropped 7 packets because fake could not keep up; use")
     applied.discard_losses()
     assert applied.list_errors() == []
     fresh.overflows = {"r1": 9, "r2": 0}

@@ -22,7 +22,7 @@ def test_the_worked_example_is_right() -> None:
 
 @pytest.mark.parametrize("ratio", [0.01, 0.3, 0.5, 0.9])
 @pytest.mark.parametrize("offered", [100, 5_000, 2_000_000])
-def test_a_loss_is_complained_of_where_chance_no_longer_reaches(ratio: float, offered: int) -> None:
+def test_a_loss_is_reported_where_chance_no_longer_reaches(ratio: float, offered: int) -> None:
     low, high = (int(stats.binom.ppf(tail, offered, ratio)) for tail in (1e-6 / 4, 1 - 1e-6 / 4))
     honest = (round(0.2 * 1000), 1000)
     for dropped, wrong in ((low, False), (high, False), (low - 3, True), (high + 3, True)):
@@ -36,12 +36,12 @@ def test_loss_ratios_of_0_and_1_must_be_achieved_exactly() -> None:
     assert len(describe_wrong_ratios({0.0: (1, 10**6), 1.0: (10**6 - 1, 10**6)})) == 2
 
 
-def test_a_complaint_gives_the_requested_and_the_achieved_loss() -> None:
+def test_an_error_gives_the_requested_and_the_achieved_loss() -> None:
     (said,) = describe_wrong_ratios({0.3: (5000, 10_000)})
     assert said.startswith("configured loss 0.3, measured 0.5, n = 10,000")
 
 
-def test_where_nothing_was_offered_there_is_nothing_to_complain_of() -> None:
+def test_where_nothing_was_offered_there_is_nothing_to_report() -> None:
     assert describe_wrong_ratios({0.3: (0, 0)}) == []
 
 

@@ -217,18 +217,18 @@ def test_in_a_switched_subnet_hosts_reach_each_other_past_the_router() -> None:
     ]
 
 
-def test_a_complaint_says_how_many_and_where_to() -> None:
-    (complaint, _) = imbalances(GRAPH, terms(h2=replace(H2, errors=0)), AGENTS)
-    assert str(complaint) == (
+def test_an_error_says_how_many_and_where_to() -> None:
+    (error, _) = imbalances(GRAPH, terms(h2=replace(H2, errors=0)), AGENTS)
+    assert str(error) == (
         "h2, arriving: 3 datagrams are unaccounted for: 90 offered against 20 lost by shaping + "
         "66 read + 1 no port"
     )
 
 
 def test_datagrams_from_nowhere_hint_at_another_program() -> None:
-    (complaint, *_) = imbalances(GRAPH, terms(h2=replace(H2, no_port=2)), AGENTS)
-    assert "1 datagrams have no known sender" in str(complaint)
-    assert str(complaint).endswith("is another program sending UDP here?")
+    (error, *_) = imbalances(GRAPH, terms(h2=replace(H2, no_port=2)), AGENTS)
+    assert "1 datagrams have no known sender" in str(error)
+    assert str(error).endswith("is another program sending UDP here?")
 
 
 @pytest.mark.parametrize(
