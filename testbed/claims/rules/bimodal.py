@@ -98,7 +98,8 @@ def _is_modelled(cell: Mapping[str, Any], protocol: str) -> bool:
     options = cell["options"]
     return bool(
         cell["protocol"] == protocol
-        and options.keys() >= OPTIONS  # a stand-in without this option may follow another law
+        # The model may not describe a user's replacement that lacks any of these options.
+        and options.keys() >= OPTIONS
         and cell["run"]["kind"] == "dissemination"
         and cell["run"]["sources"] != "all"
         and not (options["neighbours"] or options["multicast_after"])

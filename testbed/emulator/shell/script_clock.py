@@ -83,7 +83,9 @@ class ScriptClock:
                 if blocked_s > _LONG_S or (is_idle and was_idle):
                     waited_s = uncounted_s if blocked_s > _LONG_S else now - before
                     self._left_s, uncounted_s = self._left_s - waited_s, uncounted_s - waited_s
-                    # A program that takes just the limit, as iperf does, must not win by chance.
+                    # Expire a few polls early. Otherwise, if a program such as iperf runs for
+                    # exactly the time limit, timing would decide whether the script continues after
+                    # it.
                     is_over |= self._left_s < 4 * _POLL_S
                 was_idle = is_idle
             if is_over and not stopped.is_set():

@@ -57,7 +57,7 @@ class ClusterWorkers:
     workers: dict[str, dict[str, Any]]
     """The facts of each worker, by its address."""
     simulated: bool
-    one_each: bool = False
+    is_one_per_machine: bool = False
     """Whether a machine may have only one worker."""
     seen: set[str] = field(default_factory=set)
     """The addresses of all workers that were checked."""
@@ -73,16 +73,15 @@ class ClusterWorkers:
         return sum(known[each]["nthreads"] for each in self.workers if each in known) or 1
 
     @property
-    def crowd(self) -> int:
-        """The most workers that share a machine."""
+    def max_workers_per_machine(self) -> int:
         return max(Counter(each["machine"] for each in self.workers.values()).values(), default=1)
 
-    def apart(self) -> ClusterWorkers:
+    def keep_one_per_machine(self) -> ClusterWorkers:
         """Returns a copy with only one worker on each machine, so that runs do not disturb each
         other."""
         one = {each["machine"]: address for address, each in self.workers.items()}
         workers = {address: self.workers[address] for address in one.values()}
-        return replace(self, workers=workers, one_each=True, seen={*self.seen})
+        return replace(self, workers=workers, is_one_per_machine=True, seen={*self.seen})
 
     def facts(self) -> dict[str, Any]:
         """Returns the facts that all workers share, such as their kernel and Python version."""
@@ -98,7 +97,7 @@ class ClusterWorkers:
         examined = _check_workers(self.client, new, self.simulated, self.reference)
         for address, facts in examined.items():
             machines = {each["machine"] for each in self.workers.values()}
-            if not (self.one_each and facts["machine"] in machines):
+            if not (self.is_one_per_machine and facts["machine"] in machines):
                 self.workers[address] = facts
         if examined and not self.simulated:
             self.client.run(dask_worker.give_one_lab, workers=[*examined])
@@ -335,7 +334,12 @@ class Cluster[Task](Pool[Task]):
             if path is None:
                 self._submit_job(task, began)
                 continue
-            yield TaskResult(task, self._keep(task, path), monotonic() - began, self._cluster.crowd)
+            yield TaskResult(
+                task,
+                self._keep(task, path),
+                monotonic() - began,
+                self._cluster.max_workers_per_machine,
+            )
 
     def _fetch_result(self, future: Any, able: set[str]) -> Any:
         """Returns the result of a job that has ended. Returns None if all workers that may run the

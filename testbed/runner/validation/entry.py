@@ -81,7 +81,7 @@ def validate(
     plan = make_plan(likely_seed)
     preflight_check(cell for step in plan.steps for cell in step.experiment.cells)
     if cluster is not None:
-        cluster = cluster.apart()
+        cluster = cluster.keep_one_per_machine()
         facts = {name: cluster.facts()[name] for name in ("kernel", "python")}
         plan = replace(plan, request={**plan.request, **facts})
     with ExitStack() as stack:

@@ -34,7 +34,7 @@ class _Worker[Task]:
     task: Task
     process: ChildProcess[tuple[TestbedError | None, Any]]
     began: float
-    crowd: int
+    peak_workers: int
     """The largest number of workers that ran at the same time as this one, including itself."""
 
 
@@ -45,7 +45,7 @@ class TaskResult[Task]:
     task: Task
     value: Any
     seconds: float
-    crowd: int
+    peak_workers: int
 
 
 class Pool[Task](ABC):
@@ -105,7 +105,7 @@ class Workers[Task](Pool[Task]):
         process = ChildProcess(partial(attempt, self._work, task))
         self._busy.append(_Worker(task, process, time.monotonic(), 0))
         for worker in self._busy:
-            worker.crowd = max(worker.crowd, len(self._busy))
+            worker.peak_workers = max(worker.peak_workers, len(self._busy))
 
     def collect_results(self) -> Iterator[TaskResult[Task]]:
         """Waits until a worker ends, and yields the results of all that have ended.
@@ -123,7 +123,9 @@ class Workers[Task](Pool[Task]):
             self._busy.remove(worker)
             if failure is not None:
                 raise failure
-            yield TaskResult(worker.task, value, time.monotonic() - worker.began, worker.crowd)
+            yield TaskResult(
+                worker.task, value, time.monotonic() - worker.began, worker.peak_workers
+            )
 
 
 def call_in_lab[Result](name: str, work: Callable[[], Result]) -> Result:

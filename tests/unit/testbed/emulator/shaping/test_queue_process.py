@@ -60,8 +60,9 @@ class Sender(QueuedLink):
 def test_a_delayed_packet_that_is_read_late_comes_into_its_host_anew(
     monkeypatch: pytest.MonkeyPatch, delay_ms: float, anew: bool
 ) -> None:
-    """Read 25 ms after it came, so it may go at once: as the kernel's, with the time of its coming,
-    only when all of that is lateness."""
+    """The packet is read 25 ms after it arrived, so it is due at once. Without a delay, the
+    kernel's copy is released and keeps its arrival time. With a delay, the packet is sent again, so
+    that the delay does not count as the receiver's lag."""
     monkeypatch.setattr(time, "monotonic_ns", lambda: 125 * MS)
     monkeypatch.setattr(time, "time_ns", lambda: 1_000_025 * MS)
     link, queues = Sender(Impairment(delay_ms=delay_ms)), Queues()

@@ -304,7 +304,7 @@ def test_the_time_left_covers_all_remaining_trials(tmp_path: Path) -> None:
     plan = planned("fan_out=2", "linger_rounds=0,1,2,3")
     running = _TrialRunner(plan, tmp_path, Noted(), workers=2)
     running._left_s = sum(map(running._estimate_trial_s, plan.trials))
-    running._report_progress(TaskResult(plan.trials[0], {}, seconds=4.0, crowd=2), left=3)
+    running._report_progress(TaskResult(plan.trials[0], {}, seconds=4.0, peak_workers=2), left=3)
     assert notes == ["3 trials to go, about 6 s"], "three of 4 s, two at once"
 
 
