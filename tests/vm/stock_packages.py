@@ -37,7 +37,7 @@ class Unavailable(Exception):
 
 
 def fetch() -> None:
-    """Fills `FOLDER`, unless that was done before. It downloads 160 MB. Raises `Unavailable`."""
+    """Downloads the packages into `FOLDER`, unless that was done before. Raises `Unavailable`."""
     with open(__file__) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if (FOLDER / "complete").exists():
