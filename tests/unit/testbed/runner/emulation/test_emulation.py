@@ -26,6 +26,7 @@ from testbed.runner.emulation.networks import Emulation
 from testbed.runner.emulation.workloads import Workloads
 
 LATENCY = experiment.load("latency", settings=["nodes=8", "protocol=push"])
+GRAPH = LATENCY.cells[0].graph()
 
 
 def emulation() -> Emulation:
@@ -34,7 +35,7 @@ def emulation() -> Emulation:
 
 def workloads(tables: Emulation, session: Any = None) -> Workloads:
     return Workloads(
-        session,
+        session or SimpleNamespace(graph=GRAPH),
         tables,
         tables.load_controller,
         Progress(),
@@ -53,7 +54,7 @@ def test_late_links_void_only_the_runs_of_their_batch() -> None:
     """Of two batches on one network the second is late, by more than a tenth of its round."""
     lateness = iter([4.0, 25.0])
     shaping = SimpleNamespace(late_ms=lambda: next(lateness))
-    session = cast(Session, SimpleNamespace(shaping=shaping, program=None))
+    session = cast(Session, SimpleNamespace(graph=GRAPH, shaping=shaping, program=None))
     early, late = runs(first=1, round_s=0.2), runs(first=3, round_s=0.2)
     mine = emulation()
     for each in (early, late):
@@ -123,6 +124,7 @@ class Played:
         mine: Any = self.emulation
         mine.read_events = self._read
         session: Any = SimpleNamespace(
+            graph=GRAPH,
             trace=None,
             program=self.cell if self.cell.protocol == "serf" else None,
             mark_losses=lambda: None,
