@@ -245,7 +245,7 @@ class Network(InstrumentedNetwork):
             else:
                 saved = _format_dict_parameters(saved)
             # `origin` records the topology and parameters that the user asked for, for saved runs.
-            self._live_state.origin = Origin(topology.name, saved)
+            self._live_state.origin = Origin.from_settings(topology, float(loss_ratio), saved)
             for override in topology.overrides:  # each says which impairment replaced another
                 notices.warn(f"{topology.name}: {override}")
             # `shaped=False` builds the links without impairments, because `start` applies them.

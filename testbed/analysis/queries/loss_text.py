@@ -60,7 +60,9 @@ def describe_lossy_links(networks: Iterable[tuple[Graph, float, Mapping[str, Any
     """Returns the loss of the links, as in "20% at level 1, and 70% on r2-r6". Each network comes
     with its `loss_ratio` and its parameters. A loss in which they differ reads "up to 70%". Returns
     "" if `loss_ratio` is the only loss."""
-    losses = [_map_losses(graph, find_added_loss(graph, *others)) for graph, *others in networks]
+    losses = []
+    for graph, loss_ratio, parameters in networks:
+        losses.append(_map_losses(graph, find_added_loss(graph, loss_ratio, parameters)))
     places = dict.fromkeys(place for each in losses for place in each)
     if places.keys() <= {_ADDED}:
         return ""

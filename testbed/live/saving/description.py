@@ -11,7 +11,7 @@ fault, and is empty if there is none.
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from typing import Any
 
 from testbed.emulator.shell import live_network
@@ -20,11 +20,13 @@ from testbed.live import manual_changes
 from testbed.live.changes import Change, Impairments
 from testbed.live.impairments import LinkImpairments
 from testbed.live.layout import Layout
+from testbed.live.saving.network_settings import NetworkSettings, update_parameters
 from testbed.live.saving.recorded_faults import select_in_force
 from topologies import catalog
 from topologies.formats import wiring_graph
 from topologies.formats.wiring import Wiring, abbreviate_distinct_names
 from topologies.graph import Graph, GraphError
+from topologies.links.directions import map_impairments
 
 
 @dataclass
@@ -32,13 +34,14 @@ class Origin:
     """The topology and settings that the user asked for, which cannot be read from the network."""
 
     topology: str
-    parameters: Mapping[str, Any] = field(default_factory=dict)
-    """The topology's parameters, except the number of hosts. For a built-in topology, the defaults
-    are filled in."""
     loss_ratio: float = 0.0
     """The incoming loss that was last set for all hosts."""
     undescribed: str = ""
     """The first change that a graph cannot represent, such as a new route. Empty if none."""
+    built: NetworkSettings | None = None
+    """The network before any change, with its parameters except the number of hosts. For a
+    built-in topology, the defaults are filled in. Without parameters it is None, and a save
+    describes the links by which its networks differ."""
 
     @classmethod
     def from_graph(cls, graph: Graph) -> Origin:
@@ -48,8 +51,17 @@ class Origin:
         if name in catalog.names():
             with suppress(GraphError):
                 if catalog.build(name, hosts=graph.nodes, loss_ratio=loss_ratio) == graph:
-                    return cls(name, catalog.fill(name, {}, only_used=True))
+                    return cls.from_settings(
+                        graph, loss_ratio, catalog.fill(name, {}, only_used=True)
+                    )
         return cls(name)
+
+    @classmethod
+    def from_settings(
+        cls, graph: Graph, loss_ratio: float, parameters: Mapping[str, Any]
+    ) -> Origin:
+        built = NetworkSettings(graph, loss_ratio, parameters) if parameters else None
+        return cls(graph.name, loss_ratio, built=built)
 
 
 @dataclass(frozen=True)
@@ -76,6 +88,9 @@ class Describer:
         self.layout = layout
         """The layout, with the node numbers and groups that an experiment would use."""
         self._graph, self._undescribed = layout.graph, ""
+        self._settings_key: tuple[Graph, float] | None = None
+        self._settings: tuple[float, Mapping[str, Any]] = 0.0, {}
+        """The `loss_ratio` and the parameters, for the graph and the set loss in the key."""
         self._described_changes = 0
         """The number of changes that the latest description includes."""
         self._matches_graph = False
@@ -113,13 +128,10 @@ class Describer:
             else:
                 self._undescribed = "a change of groups or core after the gossip started"
         self._described_changes = len(changes)
-        loss_ratio = origin.loss_ratio
-        least_loss = min(host.receive.loss_ratio for host in self._graph.hosts)
-        if not 0 < loss_ratio <= least_loss + 1e-9:
-            loss_ratio = _find_uniform_loss(self._graph)
-        return Description(
-            origin.topology, origin.parameters, loss_ratio, self._graph, self._undescribed
-        )
+        if (key := (self._graph, origin.loss_ratio)) != self._settings_key:
+            self._settings_key, self._settings = key, _find_settings(origin, self._graph)
+        loss_ratio, parameters = self._settings
+        return Description(origin.topology, parameters, loss_ratio, self._graph, self._undescribed)
 
     def _compare_with_graph(self, changes: Sequence[Change]) -> str:
         """Returns a phrase for the manual changes that are still in force."""
@@ -168,6 +180,17 @@ class Describer:
             routes = {**self._wiring_with_links_up.routes, **routes}
             wiring = replace(wiring, paths={**self._wiring_with_links_up.paths, **wiring.paths})
         return replace(wiring, routes=routes, wires=[w._replace(up=True) for w in wiring.wires])
+
+
+def _find_settings(origin: Origin, graph: Graph) -> tuple[float, Mapping[str, Any]]:
+    """Returns the `loss_ratio` and the parameters that give the graph's impairments."""
+    built, loss_ratio = origin.built, origin.loss_ratio
+    least_loss = min(host.receive.loss_ratio for host in graph.hosts)
+    if built and map_impairments(built.graph) == map_impairments(graph):
+        loss_ratio = built.loss_ratio
+    elif not 0 < loss_ratio <= least_loss + 1e-9:
+        loss_ratio = _find_uniform_loss(graph)
+    return loss_ratio, update_parameters(built, graph, loss_ratio) if built else {}
 
 
 def apply_impairments(graph: Graph, current: Impairments) -> Graph:

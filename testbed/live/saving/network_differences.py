@@ -1,22 +1,17 @@
-"""Finds properties that distinguish a script's networks when their settings are the same.
+"""Finds properties that distinguish the structures of a script's networks.
 
 The properties become topology parameters, so that a row of the results table can show
-`subnets = 4` or `impaired_links = r0-r1 loss_ratio=0.3`.
+`subnets = 4`.
 """
 
 import zlib
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Sequence
-from dataclasses import asdict
 from functools import lru_cache
 from typing import Any
 
-from testbed.experiment.faults import weather
 from testbed.live.layout import natural_sort_key
-from topologies.graph import PERFECT, Graph
-
-_Fields = dict[tuple[str, str], Any]
-"""The non-default values of impairments, by link direction and field of `Impairment`."""
+from topologies.graph import Graph
 
 
 def name_differences(
@@ -34,7 +29,7 @@ def name_differences(
     def count_distinct(*columns: Sequence[Any]) -> int:
         return len({*zip(groups, *chosen.values(), *columns, strict=True)})
 
-    wanted = count_distinct([*map(_make_key_without_core, graphs)])
+    wanted = count_distinct([*map(_make_structure_key, graphs)])
     if wanted == count_distinct():
         return chosen
     candidates = _list_candidate_properties(graphs, groups)
@@ -55,24 +50,17 @@ def make_digest(text: str) -> str:
 
 
 @lru_cache(maxsize=256)
-def _make_key_without_core(graph: Graph) -> Hashable:
-    """Returns a key that is equal for graphs that differ only in their core, even if the choice of
-    core has changed their spanning trees."""
-    fields = frozenset(_collect_impairment_fields(graph).items())
+def _make_structure_key(graph: Graph) -> Hashable:
+    """Returns a key that is equal for graphs that differ only in their impairments and their core,
+    even if the choice of core has changed their spanning trees."""
     # `lan` is how a subnet connects its hosts, and `near` has each node's radio neighbours.
-    return _list_link_names(graph), fields, graph.lan, graph.routing, graph.near, graph.static_paths
+    return _list_link_names(graph), graph.lan, graph.routing, graph.near, graph.static_paths
 
 
 def _list_candidate_properties(
     graphs: Sequence[Graph], groups: Sequence[Hashable]
 ) -> dict[str, list[Any]]:
-    fields, link_names = (
-        [*map(_collect_impairment_fields, graphs)],
-        [*map(_list_link_names, graphs)],
-    )
-    changed = {
-        key for key, _ in _find_unshared_elements([{*each.items()} for each in fields], groups)
-    }
+    link_names = [*map(_list_link_names, graphs)]
     rewired = _find_unshared_elements(link_names, groups)
     sizes = [[len(graph.span(subnet.name)) for subnet in graph.subnets] for graph in graphs]
     return {
@@ -82,10 +70,6 @@ def _list_candidate_properties(
         "largest_subnet": [*map(max, sizes)],
         "lan": [graph.lan for graph in graphs],
         "routing": [graph.routing for graph in graphs],
-        "impaired_links": [
-            _format_impairments(graph, {key: values[key] for key in values.keys() & changed})
-            for graph, values in zip(graphs, fields, strict=True)
-        ],
         # The links that this graph has, and that some other graph of a group lacks.
         "own_links": [
             ",".join(sorted(names & rewired, key=natural_sort_key)) or "none"
@@ -107,38 +91,3 @@ def _find_unshared_elements(
 def _list_link_names(graph: Graph) -> frozenset[str]:
     host_links = (f"{host.name}-{graph.router_of(host).name}" for host in graph.hosts)
     return frozenset([*host_links, *(link.name for link in graph.links)])
-
-
-def _collect_impairment_fields(graph: Graph) -> _Fields:
-    defaults = asdict(PERFECT).items()
-    ports = weather.map_port_impairments(graph)
-    non_defaults = {each: asdict(each).items() - defaults for each in {*ports.values()}}
-    fields = {}
-    for port, impairment in ports.items():
-        for name, value in non_defaults[impairment]:
-            fields[port, name] = value
-    return fields
-
-
-def _format_impairments(graph: Graph, fields: _Fields) -> str:
-    """Returns a text such as `r0-r1 loss_ratio=0.3; s2 delay_ms=5`. Links are named as in a
-    `weather` fault, which is a schedule of link changes."""
-    by_value: defaultdict[str, set[str]] = defaultdict(set)
-    for (port, name), value in fields.items():
-        by_value[f"{name}={value:g}" if isinstance(value, float) else f"{name}={value}"].add(port)
-    # If both directions of a link, or all hosts of a subnet, have a value, one name covers them.
-    port_groups = {}
-    for link in graph.links:
-        port_groups[link.name] = {f"{link.upper}>{link.lower}", f"{link.lower}>{link.upper}"}
-    for subnet in graph.subnets:
-        port_groups[subnet.name] = {host.name for host in graph.hosts_of(subnet.name)}
-    for ports in by_value.values():
-        for name, members in port_groups.items():
-            if members <= ports:
-                ports.difference_update(members)
-                ports.add(name)
-    texts = (
-        f"{','.join(sorted(by_value[each], key=natural_sort_key))} {each}"
-        for each in sorted(by_value)
-    )
-    return "; ".join(texts) or "none"

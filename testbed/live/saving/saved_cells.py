@@ -26,15 +26,18 @@ from testbed.experiment.settings import RunSettings
 from testbed.live.saving.description import Description
 from testbed.live.saving.measurement import Measurement
 from testbed.live.saving.network_differences import make_digest, name_differences
+from testbed.live.saving.network_settings import (
+    NetworkSettings,
+    complete_parameters,
+    replace_impairments,
+)
 from topologies import catalog
 from topologies.formats import manifest_json
-from topologies.graph import PERFECT, GraphError
-from topologies.links import impairment_effects
+from topologies.graph import Graph, GraphError
+from topologies.links.derived_settings import derive_settings, find_added_loss, read_fields
+from topologies.links.directions import map_impairments
 from topologies.model.core_setting import split_core
 
-_IMPAIRMENT_FIELDS = tuple(
-    name for name, declared in impairment_effects.FIELDS.items() if declared.effects
-)
 _RUN_SETTINGS = ("round_s", "payload_bytes")
 _WIRING = "wiring"
 """The parameter for a difference between networks that has no other name."""
@@ -43,6 +46,7 @@ _MAX_LABEL_LENGTH = 40
 """Tables and plots shorten a longer value of a setting."""
 
 _serialize_graph = lru_cache(maxsize=8)(manifest_json.to_text)
+_derive_settings = lru_cache(maxsize=256)(derive_settings)
 
 
 def make_measured_cell(measured: Measurement) -> Cell:
@@ -94,13 +98,19 @@ def make_cell(order: StartCommand, network: Description, settings: RunSettings) 
         timing=programs.UNKNOWN_TIMING if programs.find(order.protocol) else order.timing,
         run=settings,
     )
-    if network.topology in catalog.names():
-        with suppress(GraphError):
-            if _serialize_graph(cell.graph()) == _serialize_graph(network.graph):
-                return cell
+    if _is_built_from_settings(cell, network.graph):
+        return cell
     return replace(
         cell, network=_serialize_graph(network.graph), assumptions=network.graph.assumptions
     )
+
+
+def _is_built_from_settings(cell: Cell, graph: Graph) -> bool:
+    """Returns whether a built-in topology makes this graph from the cell's settings."""
+    if cell.topology in catalog.names():
+        with suppress(GraphError):
+            return _serialize_graph(replace(cell, network="").graph()) == _serialize_graph(graph)
+    return False
 
 
 def _to_json_value(value: Any) -> Any:
@@ -112,17 +122,14 @@ def _convert_lists_to_tuples(parameters: Mapping[str, Any]) -> dict[str, Any]:
     return {name: tuple(v) if isinstance(v, list) else v for name, v in parameters.items()}
 
 
-def read_stored_cell(stored: Mapping[str, Any], derived: Sequence[str]) -> Cell:
-    """Returns a cell from its entry in a manifest, without the parameters named in `derived`,
-    which `distinguish_cells` has added."""
-    parameters = _convert_lists_to_tuples(
-        {k: v for k, v in stored["parameters"].items() if k not in derived}
-    )
+def read_stored_cell(stored: Mapping[str, Any], parameters: Mapping[str, Any]) -> Cell:
+    """Returns a cell from its entry in a manifest, with the `parameters` that it had before
+    `distinguish_cells`."""
     run = RunSettings(**stored["run"])
     return Cell(
         **{
             **stored,
-            "parameters": parameters,
+            "parameters": _convert_lists_to_tuples(parameters),
             "run": run,
             "faults": faults.read_cell_faults(stored),
             "timers": read_timers(stored),
@@ -142,57 +149,120 @@ def make_identity_key(cell: Cell) -> str:
 
 
 def distinguish_cells(cells: Sequence[Cell]) -> tuple[list[Cell], list[str]]:
-    """Adds parameters that express the differences between the cells' networks. Returns the cells
-    and the new names. If the core differs, the parameter `core` names its routers. That
-    parameter is not among the returned names, because it may also hold the user's impairments."""
-    features, graphs = [*map(_extract_features, cells)], [cell.graph() for cell in cells]
-
-    def varies(name: str, values: Iterable[Any], *, over_sizes: bool = False) -> bool:
-        """Returns whether the values differ between cells that have the same settings and, unless
-        `over_sizes` is set, the same size."""
-        seen = defaultdict(set)
-        for cell, value in zip(cells, values, strict=True):
-            seen[_make_series_key(cell, name), over_sizes or cell.nodes].add(value)
-        return any(len(each) > 1 for each in seen.values())
+    """Adds parameters that express the differences between the cells' networks and runs. Returns
+    the cells, and the new names apart from the impairments and `core`."""
+    graphs = [cell.graph() for cell in cells]
+    described = _complete_impairments(_describe_impairments(cells), graphs)
+    derived: dict[str, list[Any]] = {}
+    for name in _RUN_SETTINGS:
+        values = [getattr(cell.run, name) for cell in cells]
+        if _varies([_make_series_key(cell, name) for cell in cells], cells, values):
+            derived[name] = values
 
     def make_group_keys(*more: Iterable[Any]) -> list[Hashable]:
         """Returns a key for each cell, equal for cells with the same settings, the same
         `derived` parameters so far, and the same values in `more`."""
-        settings = [(_make_series_key(cell, _WIRING), cell.nodes) for cell in cells]
+        settings = [(_make_series_key(cell, _WIRING), cell.nodes) for cell in described]
         return [*zip(settings, *derived.values(), *more, strict=True)]
 
-    derived: dict[str, list[Any]] = {}
-    for name in features[0]:
-        values = [cell_features[name] for cell_features in features]
-        if varies(name, values, over_sizes=name.endswith("loss_ratio")):
-            derived[name] = values
     taken = {name for cell in cells for name in (*cell.parameters, *cell.options)}
     derived |= name_differences(graphs, make_group_keys(), taken)
     cores = [graph.cores for graph in graphs]
     # If some networks still differ in more than their core, tell them apart by a hash.
     if len({*make_group_keys(cores)}) < len({*make_group_keys(graphs)}):
         derived[_WIRING] = [make_digest(_serialize_graph(graph)) for graph in graphs]
-    if not (derived or any(cell.network for cell in cells)):
-        return [*cells], []
-    core_varies = varies("core", cores)
+    if not (derived or any(cell.network for cell in described)):
+        return described, []
+    core_varies = _varies([*map(_make_series_key, cells)], cells, cores)
     distinguished = []
-    for index, cell in enumerate(cells):
+    for index, (cell, graph) in enumerate(zip(described, graphs, strict=True)):
+        cell = replace(cell, network=cell.network or _serialize_graph(graph))
         parameters = _with_core_names(cell, always=core_varies)
         parameters |= {name: derived[name][index] for name in derived}
-        network = cell.network or _serialize_graph(cell.graph())
-        distinguished.append(replace(cell, parameters=parameters, network=network))
+        distinguished.append(replace(cell, parameters=parameters))
     return distinguished, [*derived]
 
 
+def _varies(keys: Sequence[Hashable], cells: Sequence[Cell], values: Sequence[Any]) -> bool:
+    """Returns whether the values differ between cells of the same key and size."""
+    groups = [(key, cell.nodes) for key, cell in zip(keys, cells, strict=True)]
+    return len({*zip(groups, values, strict=True)}) > len({*groups})
+
+
+def _describe_impairments(cells: Sequence[Cell]) -> list[Cell]:
+    """Returns the cells with settings for the impairments in which networks with equal parameters
+    differ, such as those of a `Topo`. A network of another size always has other links, so it
+    counts as different only if its highest losses are."""
+    if not any(cell.network for cell in cells):
+        return [*cells]
+    keys = [_make_series_key(cell, "loss_ratio") for cell in cells]
+    impairments = [frozenset(map_impairments(cell.graph()).items()) for cell in cells]
+    if len({*zip(keys, impairments, strict=True)}) == len({*keys}):
+        return [*cells]
+    settings = [_derive_settings(cell.graph(), _get_added_loss(cell)) for cell in cells]
+    peaks = [*map(_find_highest_losses, cells)]
+    has_unequal_losses = len({*zip(keys, peaks, strict=True)}) > len({*keys})
+    varied = set()
+    for name in {name for each in settings for name in each}:
+        values = [each.get(name) for each in settings]
+        has_loss = any("loss_ratio" in value for value in values if value)
+        if _varies(keys, cells, values) or (has_loss and has_unequal_losses and len({*values}) > 1):
+            varied.add(name)
+    described = []
+    for cell, own in zip(cells, settings, strict=True):
+        chosen = {name: text for name, text in own.items() if name in varied}
+        described.append(replace(cell, parameters=replace_impairments(cell.parameters, chosen)))
+    return _store_networks(described, [cell.graph() for cell in cells], cells)
+
+
+def _get_added_loss(cell: Cell) -> float:
+    return find_added_loss(cell.graph(), cell.loss_ratio, cell.parameters)
+
+
+def _find_highest_losses(cell: Cell) -> tuple[float, ...]:
+    """Returns the highest loss of a link between routers, and of a host's link."""
+    graph, highest = cell.graph(), [0.0, 0.0]
+    for ends, fields in read_fields(graph, _get_added_loss(cell)).items():
+        kind = 0 if all(end in graph.numbers for end in ends) else 1
+        highest[kind] = max(highest[kind], fields.get("loss_ratio", 0.0))
+    return (*highest,)
+
+
+def _complete_impairments(cells: Sequence[Cell], graphs: Sequence[Graph]) -> list[Cell]:
+    """Returns the cells with the fields that only other cells of their topology set."""
+    completed = [*cells]
+    for topology in {cell.topology for cell in cells}:
+        indices = [index for index, cell in enumerate(cells) if cell.topology == topology]
+        networks = [
+            NetworkSettings(graphs[i], cells[i].loss_ratio, cells[i].parameters) for i in indices
+        ]
+        for index, parameters in zip(indices, complete_parameters(networks), strict=True):
+            completed[index] = replace(cells[index], parameters=parameters)
+    return _store_networks(completed, graphs, cells)
+
+
+def _store_networks(
+    cells: Sequence[Cell], graphs: Sequence[Graph], earlier: Sequence[Cell]
+) -> list[Cell]:
+    """Returns the cells, each with its network as text if its new parameters do not rebuild it."""
+    stored = []
+    for cell, graph, old in zip(cells, graphs, earlier, strict=True):
+        if cell.network or cell == old or _is_built_from_settings(cell, graph):
+            stored.append(cell)
+        else:
+            stored.append(replace(cell, network=_serialize_graph(graph)))
+    return stored
+
+
 def number_variants(cells: Sequence[Cell], derived: Sequence[str]) -> list[int]:
-    """Returns a variant number, from 1, for each cell. It tells apart different networks that have
-    the same settings and the same maximum link impairments. Returns an empty list if all numbers
-    are 1. `derived` are the parameter names from `distinguish_cells`."""
+    """Returns a variant number, from 1, for each cell. It tells apart networks that have the same
+    settings, but another structure or core. Returns an empty list if all numbers are 1. The
+    arguments are the result of `distinguish_cells`."""
     networks: defaultdict[Hashable, dict[Hashable, int]] = defaultdict(dict)
-    numbers = []
+    structural, numbers = {*derived} - {*_RUN_SETTINGS}, []
     for cell in cells:
-        features = (value for name, value in _extract_features(cell).items() if name in derived)
-        numbered = networks[_make_series_key(cell, _WIRING), cell.nodes, *features]
+        given = {name: value for name, value in cell.parameters.items() if name not in structural}
+        numbered = networks[_make_series_key(replace(cell, parameters=given), _WIRING), cell.nodes]
         numbers.append(numbered.setdefault(cell.graph(), len(numbered) + 1))
     return numbers if max(numbers, default=1) > 1 else []
 
@@ -233,9 +303,9 @@ def describe_unequal_conditions(cells: Sequence[Cell]) -> list[str]:
     return []
 
 
-def _make_series_key(cell: Cell, feature: str) -> Hashable:
-    """Returns the cell's settings that may account for the value of `feature`, which is a name from
-    `_extract_features` or `_WIRING`.
+def _make_series_key(cell: Cell, feature: str = "") -> Hashable:
+    """Returns the cell's settings that may account for the value of `feature`, which is
+    "loss_ratio" for the impairments, one of `_RUN_SETTINGS`, or `_WIRING`.
 
     A feature that differs between cells with equal keys becomes a parameter. The key omits other
     settings: if a script changed a link along with one of them, the link's effect would otherwise
@@ -244,30 +314,7 @@ def _make_series_key(cell: Cell, feature: str) -> Hashable:
     parameters = json.dumps(_without_core_names(cell), sort_keys=True, default=str)
     link_loss_depends_on_setting = cell.parameters.get("loss") == "per_link" or cell.loss_ratio == 1
     if feature in ("round_s", _WIRING) or (
-        link_loss_depends_on_setting and feature.endswith("loss_ratio")
+        link_loss_depends_on_setting and feature == "loss_ratio"
     ):
         return cell.topology, parameters, cell.loss_ratio, cell.timing
     return cell.topology, parameters
-
-
-def _extract_features(cell: Cell) -> dict[str, float]:
-    """Returns the values that may distinguish a cell from others: the largest impairments of its
-    links, excluding the cell's `loss_ratio`, and the run settings in `_RUN_SETTINGS`."""
-    graph, delivery_ratio = cell.graph(), 1 - cell.loss_ratio
-    host_links = {host.send for host in graph.hosts}
-    for impairment in {host.receive for host in graph.hosts}:
-        # The link into a host includes the cell's `loss_ratio`, so divide that out.
-        link_loss = (
-            max(0.0, 1 - (1 - impairment.loss_ratio) / delivery_ratio) if delivery_ratio else 0.0
-        )
-        host_links.add(
-            replace(impairment, loss_ratio=round(link_loss, 9), burst_packets=PERFECT.burst_packets)
-        )
-    router_links = {impairment for link in graph.links for impairment in (link.up, link.down)}
-    return {
-        f"{kind}_link_{name}": max(
-            (getattr(impairment, name) or 0.0 for impairment in impairments), default=0.0
-        )
-        for kind, impairments in (("router", router_links), ("host", host_links))
-        for name in _IMPAIRMENT_FIELDS
-    } | {name: getattr(cell.run, name) for name in _RUN_SETTINGS}

@@ -216,7 +216,7 @@ class _MergedRuns:
         used = {row["cell"] for row in kept.values()}
         self._new_cell_indices = {
             cell["index"]: self._register_cell(
-                saved_cells.read_stored_cell(cell, self._script["parameters"])
+                saved_cells.read_stored_cell(cell, self._script["settings"][cell["index"]])
             )
             for cell in stored_cells
             if cell["index"] in used
@@ -325,8 +325,10 @@ class _MergedRuns:
                 "origins": self._origins,
                 "gossips": self._gossips,
                 "parameters": derived,
+                # The topology's parameters of each cell, before it was compared with the others.
+                "settings": [cell.parameters for cell in self._cells.values()],
                 # Numbers that tell apart different networks with equal settings.
-                "variants": saved_cells.number_variants([*self._cells.values()], derived),
+                "variants": saved_cells.number_variants(cells, derived),
                 "claims": named_claims,
                 # Whether the summary also lists open (inconclusive) claims.
                 "shows_open": bool(named_claims) or _varies_conditions(cells),

@@ -382,7 +382,7 @@ def test_a_loop_over_the_loss_of_a_topo_has_that_loss_as_its_axis(start_network)
         result = save(gossip)
     cells = cell_conditions.read_conditions(result.tables)
     assert [cell.parameters for cell in cells.values()] == [
-        {"router_link_loss_ratio": ratio} for ratio in (0.1, 0.2)
+        {"level1": f"loss_ratio={ratio}"} for ratio in (0.1, 0.2)
     ]
     assert cells[1].path_loss == pytest.approx((0, 1 - (0.8 * 0.95) ** 2))
     names = result.hosts.query("boot == 1").set_index("node")["name"]

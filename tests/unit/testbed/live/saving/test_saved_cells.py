@@ -32,15 +32,16 @@ def cell(loss_ratio: float, loss: str = "end_to_end", **links: Any) -> Cell:
 @pytest.mark.parametrize(
     ("cells", "names"),
     [
-        ([cell(0.5), cell(0, link_loss_ratio=0.5)], ["router_link_loss_ratio"]),
-        ([cell(0.5), cell(0, core="delay_ms=20")], ["router_link_delay_ms"]),
+        ([cell(0.5), cell(0, link_loss_ratio=0.5)], ["level1"]),
+        ([cell(0.5), cell(0, access="delay_ms=20")], ["access"]),
         ([cell(ratio, link_loss_ratio=0.1) for ratio in (0, 0.3, 1)], []),
         ([cell(ratio, access="loss_ratio=0.1") for ratio in (0, 0.3, 1)], []),
         ([cell(ratio, "per_link") for ratio in (0, 0.3)], []),
     ],
 )
 def test_a_link_that_changes_along_with_the_loss_is_named(cells, names) -> None:
-    assert saved_cells.distinguish_cells(cells)[1] == names
+    for each in saved_cells.distinguish_cells(cells)[0]:
+        assert [*each.parameters] == ["loss", *names]
 
 
 @pytest.mark.parametrize(
@@ -79,8 +80,8 @@ def test_the_core_is_named_and_keeps_its_impairments() -> None:
     given = [of_graph(apply_core(graph, (name,)), core="delay_ms=5") for name in ("r0", "r1")]
     cells, derived = saved_cells.distinguish_cells(given)
     assert [each.parameters for each in cells] == [{"core": f"r{n},delay_ms=5"} for n in (0, 1)]
-    assert saved_cells.number_variants([*given, given[0]], derived) == [1, 2, 1]
-    stored = [saved_cells.read_stored_cell(asdict(each), derived) for each in cells]
+    assert saved_cells.number_variants([*cells, cells[0]], derived) == [1, 2, 1]
+    stored = [saved_cells.read_stored_cell(asdict(each), given[0].parameters) for each in cells]
     assert [*map(saved_cells.make_identity_key, stored)] == [
         *map(saved_cells.make_identity_key, given)
     ]
@@ -91,11 +92,15 @@ def test_the_core_is_named_and_keeps_its_impairments() -> None:
     [
         (
             [{"links": f"r0-r{n} loss_ratio=0.3"} for n in (1, 2)],
-            "impaired_links",
+            "links",
             ["r0-r1 loss_ratio=0.3", "r0-r2 loss_ratio=0.3"],
         ),
         ([{"lan": "routed"}, {"lan": "switched"}], "lan", ["routed", "switched"]),
-        ([{}, {"core": "duplicate_ratio=0.1"}], "router_link_duplicate_ratio", [0, 0.1]),
+        (
+            [{}, {"core": "duplicate_ratio=0.1"}],
+            "level1",
+            ["duplicate_ratio=0", "duplicate_ratio=0.1"],
+        ),
     ],
 )
 def test_a_varying_parameter_has_the_same_name_and_value_at_all_sizes(
@@ -128,7 +133,8 @@ def test_a_label_that_fits_no_table_is_refused(label: Any) -> None:
 def test_a_stored_cell_without_a_label_takes_further_runs() -> None:
     given = [cell(0), replace(cell(0), label=0)]
     stored = [
-        saved_cells.read_stored_cell(asdict(c), ()) for c in saved_cells.complete_labels(given)
+        saved_cells.read_stored_cell(asdict(c), c.parameters)
+        for c in saved_cells.complete_labels(given)
     ]
     assert [each.label for each in stored] == ["unlabelled", 0]
     one, other = map(saved_cells.make_identity_key, given)
