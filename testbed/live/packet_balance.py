@@ -98,7 +98,10 @@ class PacketBalance:
         large = order.payload_bytes > MAX_SMALL
         self._socket_capacity = kernel_counts.socket_capacity(LARGE_BUFFER_BYTES * large)
         self.loss_periods = LossPeriods(
-            links, {host.name for host in self._hosts}, self._session.now_ns
+            links,
+            {host.name for host in self._hosts},
+            self._session.now_ns,
+            monitor.session.layout.graph,
         )
         self._checks: list[Check] = []
         self._first: _Reading | None = None

@@ -10,6 +10,7 @@ from testbed.emulator.shaping.measured_loss import LinkCounts
 from testbed.errors import TestbedError
 from testbed.live.impairments import LinkImpairments
 from testbed.live.link_losses import DirectionLoss, list_shaped_directions
+from topologies.graph import Graph
 from topologies.links import link_kinds
 
 
@@ -29,13 +30,20 @@ class LossPeriod(NamedTuple):
 class LossPeriods:
     """Divides the links' cumulative drop counts into periods. `hosts` are the hosts' names."""
 
-    def __init__(self, links: LinkImpairments, hosts: set[str], now_ns: Callable[[], int]) -> None:
-        """`now_ns` reads the agents' clock."""
+    def __init__(
+        self,
+        links: LinkImpairments,
+        hosts: set[str],
+        now_ns: Callable[[], int],
+        graph: Graph | None = None,
+    ) -> None:
+        """`now_ns` reads the agents' clock. Levels are counted from the core of `graph`, because a
+        gossip may name another core than its network has."""
         self._links, self._hosts, self._now_ns = links, hosts, now_ns
         self._kinds: dict[frozenset[str], str] = {}
         """The category under which each link between routers is reported, keyed by the names of its
         two routers."""
-        if graph := links.net.graph:
+        if graph and links.net.graph:
             kinds = link_kinds.classify_router_links(graph)
             self._kinds = {
                 frozenset((each.upper, each.lower)): kinds[each.name] for each in graph.links
