@@ -16,9 +16,9 @@ class Campus(Topo):
 
 
 for hosts in 8, 16, 32, 64, 128:
-    with testbed.Network(Campus(hosts)) as net:
+    with testbed.Network(Campus(hosts), clock="skip") as net:
         for protocol, rounds in ("push", 30), ("topology_aware", 150):
-            gossip = net.start_gossip(protocol, fan_out=6, round_s=0.2, core=["c1", "c2"])
+            gossip = net.start_gossip(protocol, fan_out=6, round_s=0.2, core=["c1", "c2"], seed=1)
             print(f"{protocol}, {hosts} hosts: {gossip.measure_load(rounds):.1f} packets per round")
             gossip.save("campus", claims=["C11", "C12"], plots=False)
 gossip.save("campus").show()

@@ -61,16 +61,16 @@ def source_of(topo: Any) -> tuple[str, str] | None:
     return kind.__name__, script_topology.source_of(make, kind.__name__)
 
 
-def build_topo(topo: Any, **values: Any) -> Graph:
-    """Returns the graph of a `Topo`, as an experiment reads it. `values` are the parameters of a
-    Mininet script. Raises GraphError."""
+def read_topo(topo: Any) -> Callable[..., Graph]:
+    """Returns the `build` function of a `Topo`, as an experiment reads it. It has the parameters of
+    a Mininet script. Raises GraphError."""
     source = source_of(topo)
     assert source is not None
     name, content = source
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, f"{name}.py")
         path.write_text(content)
-        return catalog.build(str(path), **values)
+        return find(str(path))
 
 
 def _resolve_path(name: str) -> Path:

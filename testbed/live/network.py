@@ -5,12 +5,13 @@ Its state is in `network_state`, and `impairments` changes its links.
 
 import inspect
 import os
+from collections.abc import Callable
 from contextlib import suppress
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from socket import AF_INET, SOCK_DGRAM
 from socket import socket as Socket
-from typing import Any
+from typing import Any, cast
 
 import mininet.link
 import mininet.net
@@ -29,7 +30,7 @@ from testbed.emulator.routing import neighbour_tables
 from testbed.errors import LabError, UsageError
 from testbed.experiment.plan.virtual_time import explain_other_traffic
 from testbed.live import notices, virtual_time
-from testbed.live.layout import flatten_nodes, read_layout
+from testbed.live.layout import Layout, flatten_nodes, read_layout
 from testbed.live.network_state import (
     NetworkState,
     as_usage_error,
@@ -44,6 +45,7 @@ lazy from testbed.emulator import topology_files
 lazy from testbed.experiment.files.networks import make_networkx_builder
 lazy from testbed.live.gossip import Gossip, get_gossip_state
 lazy from testbed.live.link_losses import tabulate_losses
+lazy from topologies.model import groups
 
 
 class InstrumentedNetwork(net.Network):
@@ -81,7 +83,7 @@ class InstrumentedNetwork(net.Network):
         """
         state = self._live_state
         with as_usage_error():
-            layout = read_layout(self, state.list_end_hosts(), settings.get("core"))
+            layout = self._read_layout(settings.get("core"))
             gossip = Gossip(state, layout, protocol, settings, state.links.read_losses)
         for earlier in self._gossips:
             earlier.stop()
@@ -90,6 +92,9 @@ class InstrumentedNetwork(net.Network):
         state.resources.callback(gossip.stop)
         self._gossips.append(gossip)
         return gossip
+
+    def _read_layout(self, core: Any) -> Layout:
+        return read_layout(self, self._live_state.list_end_hosts(), core)
 
     def stop(self) -> None:
         if self._belongs_to_parent():
@@ -220,6 +225,8 @@ class Network(InstrumentedNetwork):
         **parameters: Any,
     ) -> None:
         self._stopped = False
+        self._build_topo: Callable[..., Graph] | None = None
+        """In virtual time, the function that converts the user's `Topo` to a graph."""
         if clock not in ("real", "skip"):
             raise UsageError(f'clock={clock!r}: give "real", or "skip" for virtual time')
         self._live_state.links.clock = clock
@@ -235,6 +242,9 @@ class Network(InstrumentedNetwork):
         else:
             if is_mininet:
                 parameters = _check_virtual_time_topo(topology, parameters)
+                with as_usage_error():
+                    topology = partial(topology_files.read_topo(topology), **parameters)
+                self._build_topo = topology
             is_built_in = isinstance(topology, str) and topology in catalog.names()
             topology = _build_graph(topology, nodes, self._loss_to_add, parameters)
             if clock == "skip":
@@ -261,6 +271,20 @@ class Network(InstrumentedNetwork):
         self._live_state.origin.loss_ratio = float(loss_ratio)
 
     @notices.point_at_script()
+    def _read_layout(self, core: Any) -> Layout:
+        """The groups of a `Topo` follow the core of each gossip, as they do in real time."""
+        layout = super()._read_layout(core)
+        if not (self._build_topo and core):
+            return layout
+        names = ",".join(sorted(layout.graph.cores))
+        graph = groups.copy_groups(layout.graph, self._build_topo(core=names))
+        if graph is None:
+            raise UsageError(
+                f"core={core!r}: in virtual time, the hosts cannot be regrouped around this core; "
+                f"also pass core={names!r} to testbed.Network"
+            )
+        return layout._replace(graph=graph)
+
     def start(self) -> None:
         """Builds the network, applies its loss and starts the counters."""
         state = self._live_state
@@ -345,7 +369,7 @@ def _build_graph(
 ) -> Graph:
     if isinstance(topology, os.PathLike):
         topology = str(Path(topology).expanduser().absolute())
-    if not (isinstance(topology, str | mininet.topo.Topo) or catalog.is_networkx(topology)):
+    if not (isinstance(topology, str | partial) or catalog.is_networkx(topology)):
         kind = type(topology).__name__
         raise UsageError(f"topology: a {kind}; give a name, a path, a Topo or a networkx graph")
     arguments = {"loss_ratio": loss_ratio, **parameters}
@@ -355,8 +379,8 @@ def _build_graph(
     with as_usage_error():
         if isinstance(topology, str):
             return catalog.build(topology, **arguments)
-        if isinstance(topology, mininet.topo.Topo):
-            return topology_files.build_topo(topology, **arguments)
+        if isinstance(topology, partial):  # the `build` function of a Topo
+            return cast("Graph", topology(**arguments))
         build = make_networkx_builder(topology)
         return build(**fill(build, arguments, only_used=True))
 

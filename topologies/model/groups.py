@@ -57,6 +57,19 @@ def assign_subnet_groups(network: Network) -> Network:
     return _set_group_ranges(network, [nodes for nodes in ranges if nodes])
 
 
+def copy_groups(network: Network, other: Tree) -> Network | None:
+    """Returns the network with the groups of `other`, which has the same host names. None if the
+    hosts of a group are not numbered consecutively in `network`."""
+    numbers = {host.name: host.node for host in network.hosts}
+    ranges = []
+    for group in {group for host in other.hosts for group in other.groups(host.node)}:
+        nodes = [numbers[other.hosts[node].name] for node in group]
+        ranges.append(range(min(nodes), max(nodes) + 1))
+        if len(ranges[-1]) != len(nodes):
+            return None
+    return _set_group_ranges(network, ranges)
+
+
 def _set_group_ranges(network: Network, ranges: Sequence[range]) -> Network:
     """Returns the network with these ranges of nodes as groups. It stays unchanged if it has them
     already, so that it equals its stored runs."""
