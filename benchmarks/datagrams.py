@@ -34,7 +34,7 @@ def measure(settings: list[str]) -> str:
         path = emulation.emulate(loaded, seed=1, folder=Path(folder), progress=Progress())
         times = os.times()
         tables = run_directory.load(path)
-    sent = sum(boot["datagrams"] for boot in tables.manifest["boots"])
+    sent = sum(network["datagrams"] for network in tables.manifest["boots"])
     user_us, kernel_us = 1e6 * times.children_user / sent, 1e6 * times.children_system / sent
     return (
         f"{user_us + kernel_us:.0f} µs a datagram, {kernel_us:.0f} of them in the kernel; "

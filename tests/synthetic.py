@@ -66,8 +66,8 @@ def latency(
     """
     rng, sizes = Random(seed), list(sizes)
     hosts = [
-        (boot, node, f"s{1 + 2 * node // nodes}")
-        for boot, nodes in enumerate(sizes)
+        (network_id, node, f"s{1 + 2 * node // nodes}")
+        for network_id, nodes in enumerate(sizes)
         for node in range(nodes)
     ]
     runs: list[dict[str, Any]] = []
@@ -78,8 +78,8 @@ def latency(
         for _ in range(repeats):
             run = len(runs) + 1
             drawn = protocols[protocol](nodes, fan_out, rng)
-            boot = {"boot": sizes.index(nodes)}
-            runs.append(_run(run, cell, protocol, nodes, fan_out, "one") | boot | columns)
+            network_column = {"boot": sizes.index(nodes)}
+            runs.append(_run(run, cell, protocol, nodes, fan_out, "one") | network_column | columns)
             at = [_ns(t * stretch) for t in drawn.infected_at]
             deliveries += [
                 (run, host, t, 0, drawn.parent[host]) for host, t in enumerate(at) if t is not None

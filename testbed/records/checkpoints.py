@@ -105,8 +105,8 @@ class Checkpoints:
         """Records that runs are being added to finished cells, for another look (test) of the
         claims. New runs and networks are numbered from `earlier_runs` and `first_boot`."""
         run = self.last("run", 0)
-        first_boot = max((entry["boot"] + 1 for entry in self.joined("boots")), default=0)
-        self.add({}, run=run, earlier_runs=run, first_boot=first_boot, **{LOOK: [look]})
+        first_network_id = max((entry["boot"] + 1 for entry in self.joined("boots")), default=0)
+        self.add({}, run=run, earlier_runs=run, first_boot=first_network_id, **{LOOK: [look]})
 
     def list_finished_cells(self) -> set[int]:
         """Returns the indices of the cells that lack no runs."""

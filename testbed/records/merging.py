@@ -37,7 +37,7 @@ def merge_stored_run(
     offsets = {
         "run": int(stored.runs["run"].max()),
         "batch": int(stored.batches["batch"].max()) + 1 if len(stored.batches) else 0,
-        "boot": max(boot["boot"] for boot in stored.manifest["boots"]) + 1,
+        "boot": max(network["boot"] for network in stored.manifest["boots"]) + 1,
     }
     for name in COLUMNS:
         old = getattr(stored, name)
@@ -96,7 +96,7 @@ def _merge_manifests(
     indices: Mapping[int, int],
 ) -> Document:
     extends = new["extends"]
-    boots = [{**boot, "boot": boot["boot"] + offsets["boot"]} for boot in new["boots"]]
+    networks = [{**network, "boot": network["boot"] + offsets["boot"]} for network in new["boots"]]
     timelines = [{**each, "cell": indices[each["cell"]]} for each in old["timelines"]]
     timelines += [
         {**each, "runs": [run + offsets["run"] for run in each["runs"]]}
@@ -119,7 +119,7 @@ def _merge_manifests(
         "experiment": {**new["experiment"], "cells": cells},
         **_merge_file_entries(old, new),
         "extends": {name: extends[name] for name in extends.keys() - {"cells", "indices"}},
-        "boots": [*old["boots"], *boots],
+        "boots": [*old["boots"], *networks],
         "timelines": timelines,
     }
 

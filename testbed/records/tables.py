@@ -2,9 +2,9 @@
 
 A *run* is one multicast, or one stream of multicasts; statistics count runs. A *cell* is one point
 of the experiment's grid. A *batch* is what the routers count together: one run of the agents, or
-several runs of a program. Older versions counted several runs of the agents together, too.
-A *boot* is one start of an emulated network; the column `boot` numbers them.
-Times are in nanoseconds from the run's start. Missing data is missing, never zero.
+several runs of a program. Older versions counted several runs of the agents together, too. The
+column `boot` numbers the networks that were built. Times are in nanoseconds from the run's start.
+Missing data is missing, never zero.
 """
 
 from __future__ import annotations

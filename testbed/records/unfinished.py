@@ -176,9 +176,9 @@ def read_tables(run: Checkpoints) -> RunTables:
 def build_manifest(run: Checkpoints) -> dict[str, Any]:
     """Returns the manifest for the runs that the checkpoints hold."""
     plan = {name: value for name, value in run.header.items() if name != ASKED}
-    boots: dict[int, dict[str, Any]] = {}
+    networks: dict[int, dict[str, Any]] = {}
     for facts in run.joined("boots"):
-        boots.setdefault(facts["boot"], {}).update(facts)
+        networks.setdefault(facts["boot"], {}).update(facts)
     additions, cells = [each for look in run.joined(LOOK) for each in look["cells"]], []
     for cell in plan["experiment"]["cells"]:
         steps = [each for each in additions if each["index"] == cell["index"]]
@@ -188,7 +188,7 @@ def build_manifest(run: Checkpoints) -> dict[str, Any]:
             plan.setdefault(planned_runs.KEY, []).append(entry)
         cells.append({**cell, "run": cell["run"] | steps[-1]["run"]} if steps else cell)
     plan["experiment"] = {**plan["experiment"], "cells": cells}
-    return {**plan, "boots": [*boots.values()], "timelines": run.joined("timelines")}
+    return {**plan, "boots": [*networks.values()], "timelines": run.joined("timelines")}
 
 
 def summarize_health(run: Checkpoints, runs: pd.DataFrame) -> dict[str, Any]:

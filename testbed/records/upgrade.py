@@ -56,9 +56,9 @@ def _complete_run(manifest: Document) -> None:
         cell["has_old_core_rule"] = True
         if manifest.get("programs"):
             cell["run"].setdefault("congestion_control", UNRECORDED)
-    for boot in manifest.get("boots", ()):
-        if boot.get("whole_paths"):
-            boot["counted_early"] = True  # also packets that waited for their sender's rate
+    for network in manifest.get("boots", ()):
+        if network.get("whole_paths"):
+            network["counted_early"] = True  # also packets that waited for their sender's rate
     if not any("draw" in timeline for timeline in manifest.get("timelines", ())):
         _infer_draws(manifest)
 

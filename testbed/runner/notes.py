@@ -184,13 +184,13 @@ def _describe_printed_output(run_dir: Path) -> Iterator[str]:
 
 def _describe_program_counts(tables: RunTables) -> Iterator[str]:
     """Yields a note for each network with the totals that an external program counted itself."""
-    for boot in tables.manifest.get("boots", ()):
-        if counts := boot.get("counts"):
+    for network in tables.manifest.get("boots", ()):
+        if counts := network.get("counts"):
             totals = ", ".join(f"{count:,} {name}" for name, count in counts.items())
-            if late_runs := boot.get("discarded_runs"):
+            if late_runs := network.get("discarded_runs"):
                 plural = "s" if late_runs > 1 else ""
                 totals += f"; this includes {late_runs} late run{plural} that had to be repeated"
-            yield f"network {boot['boot']}, {boot['nodes']} nodes: {totals}"
+            yield f"network {network['boot']}, {network['nodes']} nodes: {totals}"
 
 
 def _describe_program_events(tables: RunTables) -> Iterator[str]:

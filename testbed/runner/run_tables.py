@@ -1,8 +1,7 @@
 """Collects the results of runs in memory until they are written to a checkpoint on the disk.
 
 The emulator and the simulator's engine `event` both use this buffer. A *batch* is a group of runs
-whose packets are counted together. The *core* consists of the routers that connect the subnets. A
-*boot* is the serial number of a network within its experiment.
+whose packets are counted together. The *core* consists of the routers that connect the subnets.
 """
 
 import math
@@ -63,7 +62,7 @@ class RunTableBuffer:
         """The rows of the table `timeline`."""
         self._router_series: list[dict[str, npt.NDArray[Any]]] = []
         """The columns of the table `router_timeline`, for each batch."""
-        self._checkpointed_boots = {entry["boot"] for entry in self.checkpoints.joined("boots")}
+        self._checkpointed_networks = {entry["boot"] for entry in self.checkpoints.joined("boots")}
         """The serial numbers of the networks that a checkpoint already describes."""
         self._last_checkpointed_batch = self.checkpoints.last("batch", -1)
 
@@ -92,7 +91,7 @@ class RunTableBuffer:
             "boots": self.network_entries,
             "timelines": self.timelines,
         }
-        self._checkpointed_boots |= {network["boot"] for network in self.network_entries}
+        self._checkpointed_networks |= {network["boot"] for network in self.network_entries}
         self.replicates, self.timelines, self.samples, self.batches = [], [], [], []
         self.network_entries, self.hosts, self._loads, self._series = [], [], [], []
         self._router_series = []
@@ -116,13 +115,13 @@ class RunTableBuffer:
             columns for columns in self._router_series if columns["batch"][0] in kept_batches
         ]
 
-    def add_network(self, boot: int, graph: Graph, **entries: Any) -> None:
-        """Records a network's hosts, and its `entries` for the manifest. `boot` is its serial
-        number. The hosts are skipped if a checkpoint has them already."""
-        if boot not in self._checkpointed_boots:
-            self.hosts.append(make_host_table(graph).assign(boot=boot))
+    def add_network(self, network_id: int, graph: Graph, **entries: Any) -> None:
+        """Records a network's hosts, and its `entries` for the manifest. The hosts are skipped if a
+        checkpoint has them already."""
+        if network_id not in self._checkpointed_networks:
+            self.hosts.append(make_host_table(graph).assign(boot=network_id))
             entries = {"graph": graph.name, "nodes": graph.nodes, **entries}
-        self.network_entries.append({"boot": boot, **entries})
+        self.network_entries.append({"boot": network_id, **entries})
 
     def add_traffic(self, replicates: Sequence[Replicate], traffic: Traffic) -> None:
         """Records the collector's counts for one batch of runs."""

@@ -221,10 +221,10 @@ def _add_achieved_loss(
 ) -> list[Finding]:
     """Returns the findings, with the share of the packets that the kernel dropped in these arms."""
     networks = {
-        (int(place), int(boot))
+        (int(place), int(network_id))
         for arm in arms
         if arm.conditions["evidence"] == "emulated" and arm.conditions["loss_ratio"]
-        for place, boot in arm.rows[["directory", "boot"]].drop_duplicates().to_numpy()
+        for place, network_id in arm.rows[["directory", "boot"]].drop_duplicates().to_numpy()
     }
     counts = [
         count

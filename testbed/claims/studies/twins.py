@@ -388,7 +388,7 @@ def _assess_records(tables: Sequence[RunTables]) -> Finding | None:
     same seeds."""
     simulated = [each for each in tables if each.manifest["evidence"] == SIMULATED]
     hosts = [each for each in tables if each.manifest["evidence"] != SIMULATED]
-    if any(boot.get("random_loss") for each in hosts for boot in each.manifest["boots"]):
+    if any(network.get("random_loss") for each in hosts for network in each.manifest["boots"]):
         return None
     comparisons = [compare_records(one, other) for one in hosts for other in simulated]
     runs, records = (sum(getattr(c, name) for c in comparisons) for name in ("runs", "records"))

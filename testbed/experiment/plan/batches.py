@@ -42,7 +42,7 @@ class Batch:
         old_replicates = [replicate for replicate in self.replicates if replicate.order.run in runs]
         orders = [replace(replicate.order, run=next(numbers)) for replicate in old_replicates]
         new_replicates = [
-            Replicate(order, replicate.cell, replicate.boot)
+            Replicate(order, replicate.cell, replicate.network_id)
             for order, replicate in zip(orders, old_replicates, strict=True)
         ]
         return replace(self, replicates=new_replicates)
@@ -95,15 +95,14 @@ standard deviation is too uncertain."""
 def batches(
     seed: int,
     numbers: Iterator[int],
-    boot: int,
+    network_id: int,
     cell: Cell,
     round_s: float,
     *,
     simulated: bool = False,
 ) -> Iterator[Batch]:
     """Divides the runs of a cell into batches, and draws the faults of each. `numbers` supplies the
-    run numbers, and `boot` is the serial number of the network. The `simulated` batches are those
-    of hosts with `clock = "skip"`."""
+    run numbers. The `simulated` batches are those of hosts with `clock = "skip"`."""
     horizon_rounds = cell.run.sending_s() / round_s + cell.run.horizon_rounds
     dead_hosts = dead_ratio_fault.find_fault(cell.faults) if cell.dead_ratio else None
     sampler = FaultSampler(cell.faults, cell.graph(), round_s, horizon_rounds, dead_hosts)
@@ -121,7 +120,7 @@ def batches(
             replicates(
                 seed,
                 numbers,
-                boot,
+                network_id,
                 cell,
                 end - first_repeat,
                 round_s,

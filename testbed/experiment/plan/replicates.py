@@ -38,7 +38,7 @@ class Replicate:
 
     order: StartCommand
     cell: Cell
-    boot: int
+    network_id: int
     """The serial number, within the experiment, of the network on which the run takes place."""
     start_ns: int = 0
     """The time when the run's first multicast is due, which is after the protocol's warm-up."""
@@ -83,7 +83,7 @@ class Replicate:
             **make_cell_columns(cell),
             "round_s": order.round_s,
             "seed": order.seed,
-            "boot": self.boot,
+            "boot": self.network_id,
             "start_ns": self.start_ns,
             "stop_ns": self.stop_ns,
             "until_quiet": order.until_quiet or self.until_idle,
@@ -191,7 +191,7 @@ def warm_up_s(cell: Cell) -> float:
 def replicates(
     seed: int,
     numbers: Iterator[int],
-    boot: int,
+    network_id: int,
     cell: Cell,
     count: int,
     round_s: float,
@@ -201,8 +201,8 @@ def replicates(
 ) -> Iterator[Replicate]:
     """Yields `count` runs of a cell, beginning with repeat number `first`.
 
-    `numbers` supplies the run numbers, and `boot` is the serial number of the network. Sources are
-    drawn from the nodes in `among`, or from all nodes if it is None.
+    `numbers` supplies the run numbers. Sources are drawn from the nodes in `among`, or from all
+    nodes if it is None.
     """
     warm_up_time_s, until_quiet = warm_up_s(cell), runs_until_quiet(cell)
     for repeat in range(first, first + count):
@@ -228,7 +228,7 @@ def replicates(
             until_quiet=until_quiet,
             settings=cell.run,
         )
-        yield Replicate(order, cell, boot)
+        yield Replicate(order, cell, network_id)
 
 
 def _draw_sources(cell: Cell, rng: Random, candidates: Sequence[int]) -> list[int] | str:

@@ -418,7 +418,9 @@ class _NewRuns(RunTableBuffer):
         """The packets that lossy links were offered and dropped in each time interval, by network
         number. An interval may overlap several runs, but is stored only once."""
         stored = checkpoints.joined("boots")
-        self._used_periods = {at_ns for boot in stored for at_ns in boot.get("loss_periods_ns", ())}
+        self._used_periods = {
+            at_ns for network in stored for at_ns in network.get("loss_periods_ns", ())
+        }
         self._records: list[Piece] = []
         self._restarts: dict[int, Sequence[Window]] = {}
         self._disconnected: dict[int, frozenset[int]] = {}
@@ -428,7 +430,7 @@ class _NewRuns(RunTableBuffer):
         self._run = run = self._run + 1
         if (graph := cell.graph()) not in self._network_numbers:
             self._network_numbers[graph] = (
-                max(self._checkpointed_boots, default=-1) + 1 + len(self._network_numbers)
+                max(self._checkpointed_networks, default=-1) + 1 + len(self._network_numbers)
             )
             self.add_network(self._network_numbers[graph], graph)
         for period in measured.loss_periods:
@@ -490,9 +492,9 @@ class _NewRuns(RunTableBuffer):
 
     def write(self, experiment: Experiment) -> pd.DataFrame:
         """Adds the new runs to the checkpoints, and returns their table."""
-        for boot, periods in self._loss_periods.items():
+        for network_id, periods in self._loss_periods.items():
             entry = {
-                "boot": boot,
+                "boot": network_id,
                 "backend": periods[-1].backend if periods else "none",
                 "link_loss": sum_counts(link for each in periods for link in each.links),
                 "loss_periods_ns": [each.ended_ns for each in periods],

@@ -4,11 +4,10 @@ A *session* is one running network with a process of the program on each host. A
 not start or cannot work voids only its own cells, and its logs are kept. If none of its output on a
 terminal matches the patterns in its description, it gets a second attempt with a pipe.
 
-The *description* is the program's TOML file. `boot` is the serial number of a network. A
-`Replicate` is the record of one run. Its `order` is the start command for the agents, in which
-`run` is the run's number. Its `reasons` say why the run is void. `tables.replicates` buffers the
-runs until a checkpoint writes them, and `checkpointed_tables` is empty until that first happens on
-the current network.
+The *description* is the program's TOML file. A `Replicate` is the record of one run. Its `order` is
+the start command for the agents, in which `run` is the run's number. Its `reasons` say why the run
+is void. `tables.replicates` buffers the runs until a checkpoint writes them, and
+`checkpointed_tables` is empty until that first happens on the current network.
 """
 
 import warnings
@@ -53,8 +52,8 @@ class ProgramSessions:
         seed: int,
         progress: Progress,
     ) -> None:
-        """`run_session(boot, cells, logs)` builds the network with the number `boot`, runs the
-        cells on it, and fills the logs."""
+        """`run_session(network_id, cells, logs)` builds the network, runs the cells on it, and
+        fills the logs."""
         self._tables = tables
         self._run_session = run_session
         self._experiment = experiment
@@ -74,7 +73,7 @@ class ProgramSessions:
         self.findings = ProgramFindings(any(map(_is_impaired, cells)))
 
     def run(
-        self, program: Program, boot: int, cells: Sequence[Cell], logs: Logs, setup: object
+        self, program: Program, network_id: int, cells: Sequence[Cell], logs: Logs, setup: object
     ) -> None:
         """Runs the cells of an external program on one network, or voids them if the program fails.
 
@@ -83,23 +82,30 @@ class ProgramSessions:
         after some runs, or if the experiment would have no other results.
         """
         if setup in self._error_by_setup:
-            self._void_cells(boot, cells, self._error_by_setup[setup])
+            self._void_cells(network_id, cells, self._error_by_setup[setup])
             return
         try:
-            self._run_with_pipe_fallback(program, boot, cells, logs)
+            self._run_with_pipe_fallback(program, network_id, cells, logs)
         except SessionError as error:
             if isinstance(error, BrokenProgram) and not self._tables.network.checkpointed_tables:
                 self._error_by_setup[setup] = str(error)
                 self._forget_session()
-            if self._has_runs(boot) or self._is_only_source_of_results(cells[0].protocol_source):
+            if self._has_runs(network_id) or self._is_only_source_of_results(
+                cells[0].protocol_source
+            ):
                 raise
             if setup in self._error_by_setup:
                 cause, suggested_lines = split_message(str(error))
                 warnings.warn(f"{cause}; its runs are void{suggested_lines}", Notice, stacklevel=1)
-            self._void_cells(boot, cells, str(error))
+            self._void_cells(network_id, cells, str(error))
 
     def complete_report(
-        self, program: Program, boot: int, cells: Sequence[Cell], logs: Logs, report: SessionReport
+        self,
+        program: Program,
+        network_id: int,
+        cells: Sequence[Cell],
+        logs: Logs,
+        report: SessionReport,
     ) -> None:
         """Adds the program's own counts to the report of a finished session, and an error if no
         host has reported any multicast. Raises `BrokenProgram` if the program never became
@@ -108,7 +114,7 @@ class ProgramSessions:
         if self.findings.error_at_end:
             raise BrokenProgram(self.findings.error_at_end)
         has_multicasts = any(cell.run.messages for cell in cells)
-        expects_reports = has_multicasts and not self._have_all_runs_failed(boot)
+        expects_reports = has_multicasts and not self._have_all_runs_failed(network_id)
         if expects_reports and not self._tables.network.has_reports:
             reason = explain_missing_reports(program, self.findings.is_impaired)
             report.errors.insert(0, f"{cells[0].protocol}: {reason}")
@@ -134,14 +140,14 @@ class ProgramSessions:
             error.add_note(f"its full output is in {folder}")
 
     def _run_with_pipe_fallback(
-        self, program: Program, boot: int, cells: Sequence[Cell], logs: Logs
+        self, program: Program, network_id: int, cells: Sequence[Cell], logs: Logs
     ) -> None:
         """Runs an external program's cells. If none of its output matches the expected patterns,
         tries again with a pipe instead of a terminal, because many programs then print another
         format."""
         source = cells[0].protocol_source
         try:
-            self._run_session(boot, cells, logs)
+            self._run_session(network_id, cells, logs)
         except SessionError as error:
             if not self._may_pipe_help(program, source, error):
                 raise
@@ -151,7 +157,7 @@ class ProgramSessions:
             self._progress.note(f"{program.name}: retrying with a pipe instead of a terminal")
             first_logs = dict(logs)
             try:
-                self._run_session(boot, cells, logs)
+                self._run_session(network_id, cells, logs)
             except SessionError:
                 # `is_retry` is cleared once the program has been seen to work.
                 has_pipe_helped = (
@@ -174,9 +180,9 @@ class ProgramSessions:
         is_untried = has_default_terminal and source not in self.piped_programs
         return self.findings.is_unmatched and is_untried and not has_worked
 
-    def _has_runs(self, boot: int) -> bool:
+    def _has_runs(self, network_id: int) -> bool:
         """Whether any run has taken place on a network."""
-        is_pending = any(each.boot == boot for each in self._tables.replicates)
+        is_pending = any(each.network_id == network_id for each in self._tables.replicates)
         return is_pending or bool(self._tables.network.checkpointed_tables)
 
     def _is_only_source_of_results(self, source: str) -> bool:
@@ -186,9 +192,9 @@ class ProgramSessions:
         # `joined("cells")` lists the finished cells of all checkpoints.
         return sources == {source} and not self._tables.checkpoints.joined("cells")
 
-    def _have_all_runs_failed(self, boot: int) -> bool:
+    def _have_all_runs_failed(self, network_id: int) -> bool:
         """Returns whether every buffered run of a network is void because of a node's error."""
-        runs = (each for each in self._tables.replicates if each.boot == boot)
+        runs = (each for each in self._tables.replicates if each.network_id == network_id)
         for run in runs:
             if not any(reason.cause == void_reasons.FAILED for reason in run.reasons):
                 return False
@@ -203,17 +209,17 @@ class ProgramSessions:
         tables.network = NetworkResults()
         self.findings = ProgramFindings(self.findings.is_impaired)
 
-    def _void_cells(self, boot: int, cells: Sequence[Cell], reason: str) -> None:
+    def _void_cells(self, network_id: int, cells: Sequence[Cell], reason: str) -> None:
         """Adds the runs of cells whose program does not start, as void runs."""
         tables, text = self._tables, split_message(reason)[0]
         for cell in cells:
             round_s = cell.run.planned_round_s
-            for batch in batches(self._seed, tables.run_numbers, boot, cell, round_s):
+            for batch in batches(self._seed, tables.run_numbers, network_id, cell, round_s):
                 for replicate in batch.replicates:
                     replicate.reasons.append(VoidReason(text, void_reasons.FAILED))
                 tables.replicates += batch.replicates
             self._progress.advance(expected_s(cell))
-        tables.add_network(boot, cells[0].graph())
+        tables.add_network(network_id, cells[0].graph())
         tables.pending.events.append(make_empty_events())
 
 

@@ -62,16 +62,15 @@ class Retries:
         workloads: Workloads,
         *,
         experiment: Experiment,
-        boot: int,
+        network_id: int,
     ) -> None:
-        """`boot` is the serial number of the session's network within the experiment."""
         self._session = session
         self._tables = tables
         self._load_controller = load_controller
         self._progress = progress
         self._workloads = workloads
         self._experiment = experiment
-        self._boot = boot
+        self._network_id = network_id
 
     def run_cell(self, cell: Cell) -> None:
         """Runs a cell, and repeats runs that are void only because they were late.
@@ -111,7 +110,7 @@ class Retries:
                 for replicate in replicates:
                     replicate.reasons = [DELIVERED_TOO_LATE]
             runs = {replicate.order.run for replicate in replicates}
-            events = self._tables.read_events(session.trace, self._boot)
+            events = self._tables.read_events(session.trace, self._network_id)
             if not has_delayed_datagram or attempt + 1 == ATTEMPTS:
                 break
             self._discard_for_repeat(cell, runs, len(runs))
@@ -284,6 +283,6 @@ class Retries:
 
     def _check_runs(self, replicates: Sequence[Replicate]) -> tuple[pd.DataFrame, pd.DataFrame]:
         """Returns a table of these runs in which the void ones are marked, and their events."""
-        events = self._tables.read_events(self._session.trace, self._boot)
+        events = self._tables.read_events(self._session.trace, self._network_id)
         events = events[events["run"].isin([replicate.order.run for replicate in replicates])]
         return self._tables.make_run_table(replicates, events, is_preliminary=True), events

@@ -1,8 +1,8 @@
 """Collects the results of emulated runs, with the events from the traces of their agents.
 
 A *checkpoint* is a file of finished runs, from which an interrupted command can resume. A
-`Replicate` is the record of one run, and its `boot` is the serial number of its network. A *batch*
-is a group of runs whose packets are counted together.
+`Replicate` is the record of one run. A *batch* is a group of runs whose packets are counted
+together.
 """
 
 import itertools
@@ -95,10 +95,12 @@ class EmulationTables(RunTableBuffer):
         "skip"`, each run is a batch. Runs count from 1, and batches from 0."""
         self.run_numbers, self._last_checkpointed_batch = itertools.count(run + 1), run - 1
 
-    def read_events(self, trace: Path, boot: int) -> pd.DataFrame:
+    def read_events(self, trace: Path, network_id: int) -> pd.DataFrame:
         """Reads, buffers and returns the events that agents have written since the last call.
-        `trace` is the folder of their trace files, and `boot` is the number of their network."""
-        buffered_rows = [replicate.row() for replicate in self.replicates if replicate.boot == boot]
+        `trace` is the folder of their trace files."""
+        buffered_rows = [
+            replicate.row() for replicate in self.replicates if replicate.network_id == network_id
+        ]
         checkpointed_runs = (tables["runs"] for tables in self.network.checkpointed_tables.values())
         runs = pd.concat([*checkpointed_runs, pd.DataFrame(buffered_rows)])
         events, torn_records = read_events(trace, runs, self.network.trace_offsets)

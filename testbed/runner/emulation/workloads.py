@@ -70,18 +70,17 @@ class Workloads:
         *,
         experiment: Experiment,
         seed: int,
-        boot: int,
+        network_id: int,
         idle_s: float,
     ) -> None:
-        """`boot` is the serial number of the session's network within the experiment. An external
-        program's idle traffic is measured for at least `idle_s` after each start."""
+        """An external program's idle traffic is measured for at least `idle_s` after each start."""
         self._session = session
         self._tables = tables
         self._load_controller = load_controller
         self._progress = progress
         self._experiment = experiment
         self._seed = seed
-        self._boot = boot
+        self._network_id = network_id
         self._meter = LoadMeter(session, tables)
         self._collector = self._meter.collector
         self._idle_traffic: IdleTraffic | None = None
@@ -91,7 +90,7 @@ class Workloads:
 
     def make_batches(self, cell: Cell, round_s: float) -> Iterator[Batch]:
         """Makes the batches of a cell. Their runs get the next free numbers."""
-        return batches(self._seed, self._tables.run_numbers, self._boot, cell, round_s)
+        return batches(self._seed, self._tables.run_numbers, self._network_id, cell, round_s)
 
     def run_whole_cell(self, cell: Cell) -> None:
         """Runs all runs of a cell once, with the workload of its kind.
@@ -474,7 +473,7 @@ class Workloads:
         return replicates(
             self._seed,
             self._tables.run_numbers,
-            self._boot,
+            self._network_id,
             cell,
             count,
             round_s,

@@ -97,7 +97,7 @@ class EventSimulation(Workloads):
         self._done = self.checkpoints.last("run", 0)
         self._networks: dict[str, tuple[int, Network]] = {}
         self._runs = count(self.checkpoints.last("earlier_runs", 0) + 1)
-        self._first_boot = self.checkpoints.last("first_boot", 0)
+        self._first_network_id = self.checkpoints.last("first_boot", 0)
 
     def run(self) -> None:
         cells = self.experiment.cells
@@ -138,13 +138,13 @@ class EventSimulation(Workloads):
         """Yields the unfinished batches in chunks. Each chunk belongs to one cell, and ends once
         its estimated simulation time reaches a limit of some seconds."""
         for cell in self.experiment.cells:
-            known = self._first_boot + len(self._networks)
-            boot, _ = self._get_network(cell)
+            known = self._first_network_id + len(self._networks)
+            network_id, _ = self._get_network(cell)
             total = count_runs(cell)
             run_s, left, chunk = expected_s(cell) / total, total, []
-            for runs in self._plan_batches(boot, cell):
+            for runs in self._plan_batches(network_id, cell):
                 number = runs[0][0].order.run - 1
-                new_network, batch_s = boot == known and left == total, run_s * len(runs)
+                new_network, batch_s = network_id == known and left == total, run_s * len(runs)
                 left -= len(runs)
                 if runs[0][0].order.run <= self._done:
                     self.progress.expect(-batch_s)  # as a step, it would distort the pace
@@ -155,11 +155,11 @@ class EventSimulation(Workloads):
                     chunk = []
 
     def _plan_batches(
-        self, boot: int, cell: Cell
+        self, network_id: int, cell: Cell
     ) -> Iterator[list[tuple[Replicate, Batch | None]]]:
         """Yields the runs of a cell, batch by batch. Streams and saturated runs share a batch if
         they share their faults."""
-        known, round_s = (self.seed, self._runs, boot, cell), cell.run.planned_round_s
+        known, round_s = (self.seed, self._runs, network_id, cell), cell.run.planned_round_s
         if cell.run.kind == "saturated":
             batch = make_saturated_batch(cell, [*replicates(*known, count_runs(cell), round_s)])
             yield [(run, batch) for run in batch.replicates]
@@ -169,7 +169,7 @@ class EventSimulation(Workloads):
         else:
             fitting = int(BATCH_EVENTS * cell.run.repeats / max(1, expected_events(cell)))
             size = max(1, min(cell.run.repeats // loads.MEASUREMENTS, fitting))
-            planned = self._plan_runs(boot, cell)
+            planned = self._plan_runs(network_id, cell)
             while together := list(islice(planned, size)):
                 yield together
 
@@ -179,9 +179,9 @@ class EventSimulation(Workloads):
         cell, began_s = chunk[0].cell, time.monotonic()
         title = f"{cell.protocol}, {cell.nodes} nodes, loss {cell.loss_ratio}"
         self.progress.note(title)
-        boot, network = self._get_network(cell)
+        network_id, network = self._get_network(cell)
         if chunk[0].new_network:
-            self.add_network(boot, network.graph)
+            self.add_network(network_id, network.graph)
         self._begin_cell(network, cell)
         self._last_checkpointed_batch, done = chunk[0].number - 1, []
         for batch in chunk:
@@ -219,13 +219,16 @@ class EventSimulation(Workloads):
         one."""
         key = repr((cell.topology, cell.nodes, cell.loss_ratio, sorted(cell.parameters.items())))
         if key not in self._networks:
-            self._networks[key] = self._first_boot + len(self._networks), Network(cell.graph())
+            self._networks[key] = (
+                self._first_network_id + len(self._networks),
+                Network(cell.graph()),
+            )
         return self._networks[key]
 
     def _make_thin_tables(self, network: Network) -> dict[str, pd.DataFrame]:
         """Returns the tables of the latest runs, with their metrics in place of their events."""
         last, tables = self.replicates[-1], self._make_tables()
-        hosts = make_host_table(network.graph).assign(boot=last.boot)
+        hosts = make_host_table(network.graph).assign(boot=last.network_id)
         known = {"experiment": {"cells": [asdict(last.cell)]}, "timelines": self.timelines}
         known |= manifest_entries.describe_message_types(self.experiment)
         known["failure_detectors"] = self.checkpoints.header.get("failure_detectors", ())
@@ -233,10 +236,10 @@ class EventSimulation(Workloads):
         del tables["events"], tables["deliveries"]
         return tables | {"runs": metrics.per_run(whole)}
 
-    def _plan_runs(self, boot: int, cell: Cell) -> Iterator[tuple[Replicate, Batch | None]]:
+    def _plan_runs(self, network_id: int, cell: Cell) -> Iterator[tuple[Replicate, Batch | None]]:
         """Yields each run of a cell with the batch whose faults it shares, or with None without
         faults."""
-        known, round_s = (self.seed, self._runs, boot, cell), cell.run.planned_round_s
+        known, round_s = (self.seed, self._runs, network_id, cell), cell.run.planned_round_s
         if cell.faults:
             drawn = batches(*known, round_s, simulated=True)
             return ((run, batch) for batch in drawn for run in batch.replicates)

@@ -26,15 +26,15 @@ def describe_measured_loss(tables: Sequence[RunTables]) -> list[Note]:
     for result in tables:
         if result.evidence != "emulated":
             continue
-        for boot in result.manifest.get("boots", ()):
-            cells = _list_cells(result, boot["boot"])
+        for network in result.manifest.get("boots", ()):
+            cells = _list_cells(result, network["boot"])
             has_copies = any(map(_may_lose_duplicates, cells))
-            for entry in boot.get("link_loss", ()):
+            for entry in network.get("link_loss", ()):
                 loss_changed = entry["expected"] is None and entry["offered"] is not None
                 key = entry["links"], *entry["configured"], loss_changed, entry["offered"] is None
-                groups[*key, has_copies, boot["backend"] == "netem"].append(entry)
+                groups[*key, has_copies, network["backend"] == "netem"].append(entry)
             # `path_loss[1]` is the highest loss ratio of any path between hosts.
-            networks_without_counts += "link_loss" not in boot and any(
+            networks_without_counts += "link_loss" not in network and any(
                 cell.path_loss[1] for cell in cells
             )
     lines = [
@@ -47,8 +47,8 @@ def describe_measured_loss(tables: Sequence[RunTables]) -> list[Note]:
     return [make_detail(line) for line in lines]
 
 
-def _list_cells(tables: RunTables, boot: int) -> list[Conditions]:
-    cells = set(tables.runs.loc[tables.runs["boot"] == boot, "cell"])
+def _list_cells(tables: RunTables, network_id: int) -> list[Conditions]:
+    cells = set(tables.runs.loc[tables.runs["boot"] == network_id, "cell"])
     return [read_conditions(tables)[cell] for cell in cells]
 
 

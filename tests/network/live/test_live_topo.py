@@ -41,7 +41,7 @@ def test_the_campus_has_the_loads_of_a_calculation(start_network, tmp_path) -> N
     result = gossip.save(claims=[], results=tmp_path, plots=False)
     assert not result.runs["voided"].any()
     assert result.cells[["topology", "clock"]].to_numpy().tolist() == [["Campus", "skip"]]
-    measured_loss = str([boot["link_loss"] for boot in result.tables.manifest["boots"]])
+    measured_loss = str([network_id["link_loss"] for network_id in result.tables.manifest["boots"]])
     assert "level 2" in measured_loss and "level 3" not in measured_loss
     levels = result.routers.groupby("level")["router"].agg(sorted).tolist()
     assert levels == [["c1", "c2"], ["d0", "d1"], ["a0", "a1", "a2", "a3"]]

@@ -197,8 +197,8 @@ def test_every_article_gets_to_every_news_server_once(tmp_path, monkeypatch, inn
     assert_healthy(tables)
     (row,) = metrics.per_run(tables).to_dict("records")
     assert row["delivery_ratio"] == 1 and math.isnan(row["duplicates_per_message"])
-    (boot,) = tables.manifest["boots"]
-    counts, runs = boot["counts"], 1 + boot["discarded_runs"]
+    (network,) = tables.manifest["boots"]
+    counts, runs = network["counts"], 1 + network["discarded_runs"]
     assert counts["TAKETHIS"] == runs * 2 * 15 <= counts["CHECK"]
 
 

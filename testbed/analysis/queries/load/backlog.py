@@ -34,8 +34,8 @@ def has_fixed_rates(cell: Conditions) -> bool:
 def find_early_counting_cells(tables: RunTables) -> set[int]:
     """Returns the cells whose routers counted each packet before it had waited in any queue. Only
     results of version 1.0.0 or earlier have such cells."""
-    boots = [each["boot"] for each in tables.manifest.get("boots", ()) if each.get("counted_early")]
-    return set(tables.runs.loc[tables.runs["boot"].isin(boots), "cell"]) if boots else set()
+    ids = [each["boot"] for each in tables.manifest.get("boots", ()) if each.get("counted_early")]
+    return set(tables.runs.loc[tables.runs["boot"].isin(ids), "cell"]) if ids else set()
 
 
 @cached_frame

@@ -30,26 +30,25 @@ def count_crossings(tables: RunTables) -> pd.DataFrame:
     run, time_ns, host, peer = select_event_columns(
         tables, "send", "run", "time_ns", "host", "peer"
     )
-    boot = look_up_runs(get_run_column(tables, "boot"), run)
-    is_counted = (peer >= 0) & ~np.isnan(boot)  # the caller may have selected some runs
+    run_networks = look_up_runs(get_run_column(tables, "boot"), run)
+    is_counted = (peer >= 0) & ~np.isnan(run_networks)  # the caller may have selected some runs
     run, time_ns, host, peer = (column[is_counted] for column in (run, time_ns, host, peer))
-    subnet_of, boots = map_nodes_to_subnets(tables), boot[is_counted].astype(int)
-    crosses = subnet_of[boots, host] != subnet_of[boots, peer]
+    subnet_of, network_ids = map_nodes_to_subnets(tables), run_networks[is_counted].astype(int)
+    crosses = subnet_of[network_ids, host] != subnet_of[network_ids, peer]
     is_early = time_ns <= look_up_runs(find_last_infection_ns(tables), run)
     selections = {"all": crosses, "to_last": crosses & is_early}
     return pd.DataFrame({name: count_per_run(tables, run[s]) for name, s in selections.items()})
 
 
 def map_nodes_to_subnets(tables: RunTables) -> np.ndarray[tuple[int, int], np.dtype[np.int64]]:
-    """Returns the number of each node's subnet, in an array indexed by network (`boot`) and
-    node."""
+    """Returns the number of each node's subnet, in an array indexed by network and node."""
     hosts = tables.hosts
     if "boot" not in hosts:
         hosts = hosts.assign(boot=0)
-    boots, nodes = hosts["boot"].to_numpy(int), hosts["node"].to_numpy(int)
-    subnet_of = np.full((boots.max(initial=0) + 1, nodes.max(initial=0) + 1), -1)
+    network_ids, nodes = hosts["boot"].to_numpy(int), hosts["node"].to_numpy(int)
+    subnet_of = np.full((network_ids.max(initial=0) + 1, nodes.max(initial=0) + 1), -1)
     codes, _ = pd.factorize(hosts["subnet"])
-    subnet_of[boots, nodes] = codes
+    subnet_of[network_ids, nodes] = codes
     return subnet_of
 
 

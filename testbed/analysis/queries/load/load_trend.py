@@ -110,8 +110,8 @@ def _list_sends(tables: RunTables) -> pd.DataFrame:
         tables, "send", "run", "time_ns", "host", "peer", "bytes"
     )
     subnet_of = core_counts.map_nodes_to_subnets(tables)
-    boot = np.nan_to_num(look_up_runs(get_run_column(tables, "boot"), run)).astype(int)
-    crosses = (peer < 0) | (subnet_of[boot, host] != subnet_of[boot, np.maximum(peer, 0)])
+    network = np.nan_to_num(look_up_runs(get_run_column(tables, "boot"), run)).astype(int)
+    crosses = (peer < 0) | (subnet_of[network, host] != subnet_of[network, np.maximum(peer, 0)])
     rounds = (time_ns + 0.5) / np.rint(1e9 * look_up_runs(get_run_column(tables, "round_s"), run))
     return pd.DataFrame(
         {"run": run, "round": rounds, "crosses": crosses, "packets": np.int8(1), "bytes": size}

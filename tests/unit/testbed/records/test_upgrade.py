@@ -164,5 +164,5 @@ def test_old_verdicts_get_the_fields_that_they_had_only_as_text(tmp_path):
 
 
 def test_routers_of_old_networks_with_a_queue_per_path_counted_early():
-    boots = upgrade_run({}, boots=[{"whole_paths": True}, {}])["boots"]
-    assert [boot.get("counted_early") for boot in boots] == [True, None]
+    networks = upgrade_run({}, boots=[{"whole_paths": True}, {}])["boots"]
+    assert [network.get("counted_early") for network in networks] == [True, None]

@@ -41,7 +41,7 @@ def workloads(tables: Emulation, session: Any = None) -> Workloads:
         Progress(),
         experiment=LATENCY,
         seed=1,
-        boot=0,
+        network_id=0,
         idle_s=5,
     )
 

@@ -25,8 +25,8 @@ def simulate(folder: Path, links: str, **settings: Any) -> Any:
 
 
 def mark_early_counts(tables: Any) -> Any:
-    boots = [{**boot, "counted_early": True} for boot in tables.manifest["boots"]]
-    return replace(tables, manifest={**tables.manifest, "boots": boots})
+    networks = [{**network, "counted_early": True} for network in tables.manifest["boots"]]
+    return replace(tables, manifest={**tables.manifest, "boots": networks})
 
 
 def select_lines(result: Any) -> list[str]:
