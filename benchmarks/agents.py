@@ -36,7 +36,7 @@ from benchmarks.bare_agents import START
 from testbed.emulator import lab
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.network import Network
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.records.events import agent_counts, read_traces
 from topologies import two_subnets
 
@@ -51,12 +51,12 @@ DRAIN_S = 0.2
 def ours(kind: str, agents: int, round_s: float, fan_out: int, seconds: float) -> dict[str, Any]:
     """The testbed's session: routers, counters, agents and their traces."""
     options = {"fan_out": fan_out, "retention": "forever"}
-    order = StartCommand(1, 1, "push", options, "free", round_s, "all", PAYLOAD_BYTES)
+    start_command = StartCommand(1, 1, "push", options, "free", round_s, "all", PAYLOAD_BYTES)
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         graph = two_subnets.build(hosts=agents)
         with Session(graph, ["push"], folder, agents=kind) as session:
-            start_ns = session.start([order])
+            start_ns = session.start([start_command])
             crew = [*session.fleet.pids.values()]
             cost = cost_of(crew, start_ns / 1e9, seconds, session.wait_until)
             session.stop([1])

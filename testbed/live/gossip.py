@@ -1,7 +1,6 @@
 """`testbed.Gossip`: the interface with which a script controls the agents on a running network.
 
-Its state is in `gossip_state`, and each multicast is a `Spread`. `state.order` is the start command
-for the agents, with the protocol, its options and the round length. In a saturated run, all hosts
+Its state is in `gossip_state`, and each multicast is a `Spread`. In a saturated run, all hosts
 gossip continuously, and only the load is measured.
 """
 
@@ -68,8 +67,8 @@ class Gossip:
     ) -> None:
         self._state = state = GossipState(net, layout, protocol, settings, losses)
         self.protocol = state.protocol
-        self.options = dict(state.order.options)
-        self.round_s = state.order.round_s
+        self.options = dict(state.start_command.options)
+        self.round_s = state.start_command.round_s
         self.spreads = state.spreads
 
     def multicast(self, source: Any = None) -> Spread:

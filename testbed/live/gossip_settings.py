@@ -9,7 +9,7 @@ from typing import Any, cast
 from agents.options import describe, make, option, suggest_names
 from testbed.errors import UsageError
 from testbed.experiment.defaults import warn_of_misfits
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import check_commands
 from testbed.experiment.settings import Grid, RunSettings
@@ -44,7 +44,7 @@ def list_setting_names(protocol: str) -> list[str]:
     ]
 
 
-def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> StartCommand:
+def make_start_command(protocol: str, nodes: int, settings: Mapping[str, Any]) -> StartCommand:
     """Checks the settings, and returns the command that starts a multicast on the
     agents. The caller adds the run number and the source for each multicast. Values may be strings.
     Raises `UsageError` or `OptionError`."""

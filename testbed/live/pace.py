@@ -1,8 +1,7 @@
 """Decides how many live runs may be concurrent, and which to repeat because the machine was busy.
 
 The rules are those of experiments, in `testbed.runner.emulation.late_runs`, except that a repeat
-keeps the round length that the user has chosen. An *order* is the `StartCommand` for the agents,
-with the protocol, its options and the round length.
+keeps the round length that the user has chosen.
 """
 
 import math
@@ -13,7 +12,7 @@ import pandas as pd
 
 from agents.large_messages import MAX_SMALL
 from testbed.experiment.plan import link_state, void_reasons
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.experiment.settings import RunSettings
 from testbed.live.saving.measurement import Measurement
 from testbed.records.events import join_trace_chunks, make_events
@@ -31,10 +30,10 @@ _INTERVAL_ROUNDS = 20
 seconds, whichever is longer."""
 
 
-def describe_shared_state(order: StartCommand, graph: Graph) -> str:
+def describe_shared_state(start_command: StartCommand, graph: Graph) -> str:
     """Returns a phrase for the state, such as queues, through which concurrent rumors affect each
     other's results. Empty if there is none."""
-    if order.payload_bytes > MAX_SMALL:
+    if start_command.payload_bytes > MAX_SMALL:
         return "the hosts' queues for large messages"
     impairments = [*graph.impairments()]
     # At `MIN_SHARED_LINK_RATE_MBIT` or more, the queue of a rate limit is negligible.
@@ -49,14 +48,14 @@ def describe_shared_state(order: StartCommand, graph: Graph) -> str:
     return f"the links' {abbreviate_distinct_names(states)}" if states else ""
 
 
-def choose_concurrency(order: StartCommand, graph: Graph, datagram_cost: int) -> int:
+def choose_concurrency(start_command: StartCommand, graph: Graph, datagram_cost: int) -> int:
     """Returns how many rumors can spread at once without exceeding an experiment's default sending
     rate. `datagram_cost` is the factor by which emulating loss and delay raises the CPU time per
     datagram."""
-    if describe_shared_state(order, graph):
+    if describe_shared_state(start_command, graph):
         return 1
     rumor_datagrams_per_s = (
-        graph.nodes * max(1, int(order.options.get("fan_out", 1))) / order.round_s
+        graph.nodes * max(1, int(start_command.options.get("fan_out", 1))) / start_command.round_s
     )
     affordable = int(RunSettings().datagrams_per_s / datagram_cost / rumor_datagrams_per_s)
     return max(1, min(_MAX_CONCURRENT_RUMORS, affordable))
@@ -75,9 +74,9 @@ def _tabulate_runs(runs: Sequence[Measurement]) -> tuple[pd.DataFrame, pd.DataFr
     """Returns a table of the runs, in which late runs are marked as void, and their events."""
     table = pd.DataFrame(
         {
-            "run": each.order.run,
+            "run": each.start_command.run,
             "kind": each.settings.kind,
-            "round_s": each.order.round_s,
+            "round_s": each.start_command.round_s,
             "start_ns": each.start_ns,
             "stop_ns": each.stop_ns,
             **void_reasons.make_columns(each.reasons),

@@ -29,7 +29,7 @@ from testbed.emulator.network.nodes import open_node_netns
 from testbed.emulator.shaping import Shaper
 from testbed.emulator.shell import live_network
 from testbed.errors import TestbedError
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.live.changes import Change
 from testbed.live.impairments import LinkImpairments
 from testbed.live.layout import natural_sort_key
@@ -89,13 +89,15 @@ class PacketBalance:
     """Accounts for every datagram of the agents. Call `begin` before runs start, and `check` after
     them."""
 
-    def __init__(self, links: LinkImpairments, monitor: Monitor, order: StartCommand) -> None:
+    def __init__(
+        self, links: LinkImpairments, monitor: Monitor, start_command: StartCommand
+    ) -> None:
         self._links, self._net = links, links.net
         self._monitor, self._session = monitor, monitor.session
         self._hosts = self._session.layout.hosts
         self._segments = Segments(self._net, self._session.layout, self._session.routers)
-        # `order` is the agents' start command. Large messages get larger socket buffers.
-        large = order.payload_bytes > MAX_SMALL
+        # Large messages get larger socket buffers.
+        large = start_command.payload_bytes > MAX_SMALL
         self._socket_capacity = kernel_counts.socket_capacity(LARGE_BUFFER_BYTES * large)
         self.loss_periods = LossPeriods(
             links,

@@ -27,27 +27,26 @@ from testbed.emulator.network.nodes import open_node_netns
 from testbed.emulator.routing.multicast import Multicast
 from testbed.emulator.shaping import Shaper
 from testbed.errors import UsageError
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.live.layout import Layout
 from topologies.formats.wiring import abbreviate_distinct_names
 
 
 class LiveSession(Session):
     """Runs agents and counters on a script's network, without building or shaping that network.
-    `order` is the agents' start command, and `findings` collects warnings about an external
-    program."""
+    `findings` collects warnings about an external program."""
 
     def __init__(
-        self, net: Network, layout: Layout, order: StartCommand, trace: Path, clock: str
+        self, net: Network, layout: Layout, start_command: StartCommand, trace: Path, clock: str
     ) -> None:
         graph, self.findings = layout.graph, ProgramFindings()
         super().__init__(
             layout.agent_graph or graph,
-            [order.protocol],
+            [start_command.protocol],
             trace,
-            seed=order.seed,
-            options=order.options,
-            payload_bytes=order.payload_bytes,
+            seed=start_command.seed,
+            options=start_command.options,
+            payload_bytes=start_command.payload_bytes,
             findings=self.findings,
             clock=clock,
         )

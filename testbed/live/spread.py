@@ -1,7 +1,6 @@
 """One multicast on a running network: `testbed.Spread` for scripts, and the `Rumor` behind it.
 
-A `Run` is the record of the multicast. Its `order` is the command that started it on the agents,
-and includes the length of a round. Its `link_lateness` says how far the emulation of the links'
+A `Run` is the record of the multicast. Its `link_lateness` says how far the emulation of the links'
 delays fell behind.
 """
 
@@ -34,7 +33,9 @@ class Rumor:
         run = self.run
         if timeout_s:
             timeout_s = check_positive("timeout_s", timeout_s)
-        horizon = Horizon(WaitLimit(self.monitor.session.now_ns(), run.order.round_s, timeout_s))
+        horizon = Horizon(
+            WaitLimit(self.monitor.session.now_ns(), run.start_command.round_s, timeout_s)
+        )
         # A complete run becomes incomplete again if a host has restarted since then.
         self.monitor.reopen(run)
         try:
@@ -81,7 +82,9 @@ class Rumor:
 
     def has_lower_bound(self) -> bool:
         """Returns whether the time of the last arrival is only a lower bound."""
-        seconds = max(self.get_arrival_rounds().values(), default=0) * self.run.order.round_s
+        seconds = (
+            max(self.get_arrival_rounds().values(), default=0) * self.run.start_command.round_s
+        )
         return self.estimate_omitted_delay().is_significant(seconds)
 
     def list_hosts_without_rumor(self) -> list[str]:
@@ -181,7 +184,7 @@ class Spread:
     @property
     def seconds(self) -> float:
         """The same time in seconds."""
-        return self.rounds * self._rumor.run.order.round_s
+        return self.rounds * self._rumor.run.start_command.round_s
 
     @property
     def core_packets(self) -> int | None:
@@ -215,7 +218,7 @@ class Spread:
         hosts, graph = rumor.controller.hosts, rumor.monitor.session.graph
         rounds, omitted = rumor.get_arrival_rounds(), rumor.estimate_omitted_delay()
         for node in sorted(rounds, key=rounds.__getitem__, reverse=True):
-            if omitted.is_significant(rounds[node] * rumor.run.order.round_s, node):
+            if omitted.is_significant(rounds[node] * rumor.run.start_command.round_s, node):
                 raise self._make_bound_error(
                     hosts.names[node], rounds[node], omitted.compute_seconds(node)
                 )
@@ -224,10 +227,10 @@ class Spread:
             for node in hosts.sort_nodes(rumor.run.alive)
         ]
         table = pd.DataFrame(rows, columns=["host", "subnet", "round"])
-        return table.assign(seconds=table["round"] * rumor.run.order.round_s)
+        return table.assign(seconds=table["round"] * rumor.run.start_command.round_s)
 
     def _make_bound_error(self, receiver: str, rounds: float, omitted_s: float) -> UsageError:
-        time_ms = 1e3 * rounds * self._rumor.run.order.round_s
+        time_ms = 1e3 * rounds * self._rumor.run.start_command.round_s
         return UsageError(
             f'clock="skip" ignores the links\' rates, which may add {1e3 * omitted_s:,.3f} ms to '
             f"the {time_ms:,.3f} ms from {self.source} to {receiver}; measure times with "
@@ -245,7 +248,7 @@ class Spread:
         else:
             rounds = max(rumor.get_arrival_rounds().values())
             text += f" in {'at least ' if is_lower_bound else ''}{rounds:.1f} rounds"
-        seconds = rounds * run.order.round_s
+        seconds = rounds * run.start_command.round_s
         text += f" ({seconds * 1e3:.1f} ms)" if rounds < 1 else f" ({seconds:.2f} s)"
         if packets is not None:
             text += f", with {packets:,} packet{'s' if packets != 1 else ''} through the core"

@@ -1,7 +1,7 @@
 """Computes the data for the plot of live gossip, which `spread_plot` draws.
 
 A run's `samples` are its readings of the packet counters, and `closed` is the reading from when it
-became complete. `gossip.order` has the settings with which the agents were started.
+became complete.
 """
 
 import itertools
@@ -82,8 +82,11 @@ def _make_series(gossip: GossipState, run: Run, spread: Spread | None) -> Spread
     return SpreadSeries(
         protocol=gossip.protocol,
         options={
-            **gossip.order.options,
-            **{key: getattr(gossip.order, key) for key in ("round_s", "timing", "payload_bytes")},
+            **gossip.start_command.options,
+            **{
+                key: getattr(gossip.start_command, key)
+                for key in ("round_s", "timing", "payload_bytes")
+            },
         },
         source=spread.source if spread else "",
         remarks=_list_legend_remarks(spread) if spread else ["no rumor"],

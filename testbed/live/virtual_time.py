@@ -4,8 +4,7 @@ The kernel only drops packets. The agents' process applies the delays of the net
 other traffic is not delayed, and the delays cannot change. Rates and queue limits are not applied,
 so the gossip must stay well below them.
 
-The `find_*_need` functions name a feature that needs real time, or return "" if there is none. An
-`order` is the command that starts a protocol on the agents.
+The `find_*_need` functions name a feature that needs real time, or return "" if there is none.
 """
 
 from collections.abc import Mapping
@@ -19,7 +18,7 @@ lazy from testbed.analysis import omitted_delay
 lazy from testbed.analysis.queries.load import link_utilization
 lazy from testbed.errors import UsageError
 lazy from testbed.experiment.plan import virtual_time
-lazy from testbed.experiment.plan.orders import StartCommand
+lazy from testbed.experiment.plan.start_command import StartCommand
 lazy from testbed.live import manual_changes
 lazy from testbed.live.changes import Change
 lazy from testbed.live.impairments import LinkImpairments
@@ -47,10 +46,10 @@ def check_links(graph: Graph) -> None:
     reject(virtual_time.find_link_need(graph))
 
 
-def check_gossip(order: StartCommand, links: LinkImpairments) -> None:
+def check_gossip(start_command: StartCommand, links: LinkImpairments) -> None:
     if any(manual_changes.list_user_queues(links)):
         reject(_USER_QUEUE)
-    reject(_find_protocol_need(order, links))
+    reject(_find_protocol_need(start_command, links))
 
 
 def check_new_impairment(name: str, before: Impairment, after: Impairment) -> None:
@@ -87,14 +86,16 @@ def estimate_omitted_delay(run: Run, until_ns: int, graph: Graph) -> OmittedDela
     records, hosts, _ = join_trace_chunks(run.records)
     is_used = records["time_ns"] <= until_ns
     events = make_events(records[is_used], hosts[is_used], pd.Series({run.number: run.start_ns}))
-    sends, round_s = events[events["event"] == "send"], run.order.round_s
+    sends, round_s = events[events["event"] == "send"], run.start_command.round_s
     if sends.empty:
         return OmittedDelay(0, {})
     use = link_utilization.compute_use(
         link_utilization.tabulate_sends(sends, round_s), round_s, graph
     )
     hop_s = omitted_delay.estimate_hop_s(sends, round_s, graph, use.transmission_ms)
-    arrivals = events[(events["event"] == "deliver") & ~events["host"].isin(run.order.sources)]
+    arrivals = events[
+        (events["event"] == "deliver") & ~events["host"].isin(run.start_command.sources)
+    ]
     hops = arrivals["hop"].clip(lower=1)
     return OmittedDelay(hop_s, dict(zip(arrivals["host"].tolist(), hops.tolist(), strict=True)))
 
@@ -103,9 +104,9 @@ class GossipChecks:
     """Checks whether a running protocol can continue in virtual time, as the script changes the
     network and the agents send packets."""
 
-    def __init__(self, order: StartCommand, links: LinkImpairments, graph: Graph) -> None:
+    def __init__(self, start_command: StartCommand, links: LinkImpairments, graph: Graph) -> None:
         """`graph` has the node numbers that the agents use."""
-        self._order, self._links, self._graph = order, links, graph
+        self._start_command, self._links, self._graph = start_command, links, graph
         self.has_limits = links.clock == "skip" and virtual_time.has_link_limits(graph)
         """Whether the links have rate or queue limits that the clock ignores."""
         self._recent: list[Piece] = []
@@ -116,7 +117,11 @@ class GossipChecks:
         """Returns why a change of the network needs real time; empty if it does not."""
         if change.is_queue_change:
             return explain(_USER_QUEUE)
-        return explain(_find_protocol_need(self._order, self._links)) if change.impairments else ""
+        return (
+            explain(_find_protocol_need(self._start_command, self._links))
+            if change.impairments
+            else ""
+        )
 
     def add_records(self, piece: Piece) -> None:
         if self.has_limits:
@@ -126,7 +131,7 @@ class GossipChecks:
         """Returns an error if the recent sends came near a link's limits, by the test that an
         experiment applies afterwards; otherwise ""."""
         records, hosts, _ = join_trace_chunks(self._recent)
-        round_s = self._order.round_s
+        round_s = self._start_command.round_s
         half_round_ns = 1e9 * round_s / 2
         is_recent = records["time_ns"] // half_round_ns >= now_ns // half_round_ns - 1
         self._recent = [(records[is_recent], hosts[is_recent], 0)]
@@ -144,7 +149,9 @@ class GossipChecks:
         )
 
 
-def _find_protocol_need(order: StartCommand, links: LinkImpairments) -> str:
+def _find_protocol_need(start_command: StartCommand, links: LinkImpairments) -> str:
     assert links.net.graph is not None
     graph = apply_impairments(links.net.graph, links.read_by_direction())
-    return virtual_time.find_protocol_need(order.protocol, order.payload_bytes, graph)
+    return virtual_time.find_protocol_need(
+        start_command.protocol, start_command.payload_bytes, graph
+    )

@@ -4,8 +4,7 @@ If every message triggers another over links without delay, the agents are never
 says nothing about the protocol. In the simulator, the clock of such a run never advances. So a busy
 run is simulated once, to distinguish it from a run that merely sends many messages.
 
-A `Replicate` is the record of one run. Its `order` is the start command for the agents, with the
-run's number (`run`), protocol and seed.
+A `Replicate` is the record of one run.
 """
 
 import pickle
@@ -45,8 +44,8 @@ def find_endless_cells(replicates: Sequence[Replicate], events: pd.DataFrame) ->
     max_sends = sends.value_counts().groupby("run").max()
     busy_run_by_cell: dict[int, Replicate] = {}
     for run in user_runs:
-        rounds = (run.stop_ns - run.start_ns) / 1e9 / run.order.round_s
-        if max_sends.get(run.order.run, 0) > BUSY_SENDS_PER_ROUND * rounds:
+        rounds = (run.stop_ns - run.start_ns) / 1e9 / run.start_command.round_s
+        if max_sends.get(run.start_command.run, 0) > BUSY_SENDS_PER_ROUND * rounds:
             busy_run_by_cell.setdefault(run.cell.index, run)
     return {cell for cell, run in busy_run_by_cell.items() if _does_simulation_stall(run)}
 
@@ -62,15 +61,17 @@ def _does_simulation_stall(replicate: Replicate) -> bool:
     """Simulates a run without its faults, and returns whether endless events at one instant keep
     the clock from advancing. A protocol that fails or hangs gives False, because the
     emulated run reports such errors."""
-    order, network = replicate.order, Network(replicate.cell.graph())
-    arguments = order._arguments(signature(Simulation).parameters)
-    arguments["sources"] = order.sources if order.messages else []
+    start_command, network = replicate.start_command, Network(replicate.cell.graph())
+    arguments = start_command._arguments(signature(Simulation).parameters)
+    arguments["sources"] = start_command.sources if start_command.messages else []
     arguments["max_events"] = endless.max_emulated_events(network.nodes)
 
     def simulate() -> bool:
         try:
-            simulation = Simulation(network, registry.load(order.protocol), **arguments)
-            simulation.advance(order.first_multicast_ns + replicate.stop_ns - replicate.start_ns)
+            simulation = Simulation(network, registry.load(start_command.protocol), **arguments)
+            simulation.advance(
+                start_command.first_multicast_ns + replicate.stop_ns - replicate.start_ns
+            )
         except StandstillError:
             return True
         return False

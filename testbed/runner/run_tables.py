@@ -43,7 +43,7 @@ class RunTableBuffer:
         """The checkpoints, which hold the runs that have left this buffer."""
         self.replicates: list[Replicate] = []
         """The record of each run since the last checkpoint: its result, and the command that
-        started it (`order`)."""
+        started it."""
         self.timelines: list[dict[str, Any]] = []
         """For each batch of runs, the faults that were planned and the times at which they were
         injected."""
@@ -104,7 +104,7 @@ class RunTableBuffer:
         """Removes runs that will be repeated, given by their numbers. The packet counts of their
         whole batches are removed too, because an external program's packets cannot be attributed to
         single runs."""
-        self.replicates = [run for run in self.replicates if run.order.run not in runs]
+        self.replicates = [run for run in self.replicates if run.start_command.run not in runs]
         self.timelines = [entry for entry in self.timelines if runs.isdisjoint(entry["runs"])]
         self.batches = [row for row in self.batches if runs.isdisjoint(_list_run_numbers(row))]
         kept_batches = {row["batch"] for row in self.batches}
@@ -141,9 +141,9 @@ class RunTableBuffer:
         that time. Each interval between two samples becomes a row of `batches`. `busy_ns` is the
         mean duration of a run; with None, the runs lasted for the whole interval.
         """
-        order = replicates[0].order
-        run_columns = {"runs": len(replicates), "first_run": order.run, "idle": False}
-        self._add_counts(replicates[0].cell, order.round_s, samples, busy_ns, run_columns)
+        start_command = replicates[0].start_command
+        run_columns = {"runs": len(replicates), "first_run": start_command.run, "idle": False}
+        self._add_counts(replicates[0].cell, start_command.round_s, samples, busy_ns, run_columns)
 
     def add_load(
         self,
@@ -160,7 +160,7 @@ class RunTableBuffer:
         """
         if length_ns is None:
             length_ns = sum(replicate.window_ns for replicate in replicates) / len(replicates)
-        rounds = length_ns / 1e9 * len(replicates) / replicates[0].order.round_s
+        rounds = length_ns / 1e9 * len(replicates) / replicates[0].start_command.round_s
         batch = self._get_last_batch_number()
         self._loads.append(
             loads.Measurement(replicates[0].cell, batch, last_interval, rounds, amounts)
@@ -168,7 +168,7 @@ class RunTableBuffer:
 
     def add_series(self, run: Replicate, readings: Sequence[load_series.Reading]) -> None:
         """Records the load over time for the latest batch, whose first run is `run`."""
-        graph, round_s = run.cell.graph(), run.order.round_s
+        graph, round_s = run.cell.graph(), run.start_command.round_s
         if not graph.cores:
             return
         batch = self._get_last_batch_number()

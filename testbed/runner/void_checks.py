@@ -2,8 +2,7 @@
 
 Emulated experiments, the simulator and scripts all call `make_run_table`. Failures that are noticed
 during a run, such as the death of an agent, are already in `Replicate.reasons`. A `Replicate` is
-the record of one run. Its `order` is the start command for the agents, in which `run` is the run's
-number.
+the record of one run.
 """
 
 from collections.abc import Mapping, Sequence
@@ -49,10 +48,10 @@ def make_run_table(
         reasons = [*run.reasons]
         if run.cell.index in endless_cells:
             reasons.insert(0, endless_load.REASON)  # first, because it causes the others
-        if run.order.run in unsent_reasons and (is_simulated or not _has_kill_fault(run)):
-            reasons.append(unsent_reasons[run.order.run])
+        if run.start_command.run in unsent_reasons and (is_simulated or not _has_kill_fault(run)):
+            reasons.append(unsent_reasons[run.start_command.run])
         pending = run.pending
-        if timer_hosts.get(run.order.run, set()) - run.faulty:
+        if timer_hosts.get(run.start_command.run, set()) - run.faulty:
             pending = pending or "events"
         rows.append(replace(run, reasons=reasons, pending=pending).row())
     runs = pd.DataFrame(rows)

@@ -267,7 +267,10 @@ def _node_zero(true: Any) -> Any:
     def drawn(*given: Any) -> Any:
         for replicate in true(*given):
             yield replace(
-                replicate, order=replace(replicate.order, sources=[replicate.order.sources[0] // 2])
+                replicate,
+                start_command=replace(
+                    replicate.start_command, sources=[replicate.start_command.sources[0] // 2]
+                ),
             )
 
     return drawn

@@ -184,7 +184,7 @@ def sources() -> str:
     """Where the multicasts of an experiment begin: at any node alike."""
     cell = experiment.load("latency", settings=("nodes=8", "protocol=push")).cells[0]
     runs = replicates.replicates(1, count(1), 0, cell, 2000, 0.5)
-    begun = Counter(run.order.sources[0] for run in runs)
+    begun = Counter(run.start_command.sources[0] for run in runs)
     p = estimates.g_test([begun[node] for node in range(8)], [1 / 8] * 8)
     return f"p = {p:.1g}" if p < LEAST_P else ""
 

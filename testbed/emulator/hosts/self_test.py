@@ -23,7 +23,7 @@ from testbed.emulator.routing.multicast import Multicast
 from testbed.errors import TestbedError
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.sampling import FaultSampler
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from topologies import catalog
 
 GRAPH = catalog.build("two_subnets", hosts=2)

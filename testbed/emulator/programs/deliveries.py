@@ -45,11 +45,11 @@ class Multicast(NamedTuple):
 
 @dataclass
 class ProgramRun:
-    """The multicasts that one order of the runner asks for."""
+    """The multicasts that one start command asks for."""
 
     number: int
     at_ns: int
-    """The start of the run. Its order arrives a little earlier."""
+    """The start of the run. Its start command arrives a little earlier."""
     settles: bool
     """Whether the runner wants to know which nodes have all multicasts."""
     total: int
@@ -108,16 +108,16 @@ class Runs:
         self._latest = 0, 0
         """The last timer that fired: its host, and how late it was."""
 
-    def begin(self, order: Mapping[str, Any], at_ns: int) -> Iterator[Multicast]:
+    def begin(self, command: Mapping[str, Any], at_ns: int) -> Iterator[Multicast]:
         """Begins a run, and yields its multicasts."""
-        run, sources, messages = order["run"], order["sources"], order["messages"]
-        if run in self.active:  # the order is repeated for nodes that were restarted
+        run, sources, messages = command["run"], command["sources"], command["messages"]
+        if run in self.active:  # the command is repeated for nodes that were restarted
             return
-        self.active[run] = ProgramRun(run, at_ns, order["settle"], len(sources) * messages)
+        self.active[run] = ProgramRun(run, at_ns, command["settle"], len(sources) * messages)
         for source in sources:
             for index in range(messages):
-                due = at_ns + due_ns(index, order["interval_s"], order["warm_up_s"])
-                each = Multicast(run, source, index + 1, due, order["payload_bytes"])
+                due = at_ns + due_ns(index, command["interval_s"], command["warm_up_s"])
+                each = Multicast(run, source, index + 1, due, command["payload_bytes"])
                 self._known[each.id] = each
                 yield each
 
@@ -291,12 +291,12 @@ class MaelstromRuns(Runs):
 
     _credits_sources = False
 
-    def begin(self, order: Mapping[str, Any], at_ns: int) -> Iterator[Multicast]:
+    def begin(self, command: Mapping[str, Any], at_ns: int) -> Iterator[Multicast]:
         """Begins a run, and yields its multicasts. With several sources, each multicast gets a
         random delay, so that they do not all start at once."""
-        random = Random(order["seed"])
-        spread_s = min(order["interval_s"], STAGGER_S) if len(order["sources"]) > 1 else 0
-        for each in super().begin(order, at_ns):
+        random = Random(command["seed"])
+        spread_s = min(command["interval_s"], STAGGER_S) if len(command["sources"]) > 1 else 0
+        for each in super().begin(command, at_ns):
             yield each._replace(due_ns=each.due_ns + int(random.random() * spread_s * 1e9))
 
     def tell(self, multicast: Multicast, now_ns: int) -> None:

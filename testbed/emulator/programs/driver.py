@@ -227,23 +227,23 @@ class Driver:
 
     # Runs and their multicasts
 
-    def _begin_run(self, order: dict[str, Any], at_ns: int) -> None:
+    def _begin_run(self, start_command: dict[str, Any], at_ns: int) -> None:
         """Schedules the multicasts of a run that starts at `at_ns`."""
-        run = order["run"]
+        run = start_command["run"]
         is_new = run not in self._runs.active
-        for multicast in self._runs.begin(order, at_ns):
+        for multicast in self._runs.begin(start_command, at_ns):
             self._loop.at(multicast.due_ns, partial(self._start_multicast, multicast))
         if is_new and self.program.ask:
             for name in WAITS.values():
                 self._runs.note(0, name, 0.0, at_ns, run)
-        if is_new and order["settle"]:
+        if is_new and start_command["settle"]:
             self._loop.at(at_ns, partial(self._record_initial_bytes, run))
         for node in self.nodes:
             if node.crash_description:
                 self._report(
                     {"is": "error", "node": node.number, "run": run, "text": node.crash_description}
                 )
-            if is_new and not order["messages"]:
+            if is_new and not start_command["messages"]:
                 # Records the hosts that the program already considers dead. A run without
                 # multicasts starts a new group, so no earlier run has counted them.
                 for other in sorted(node.suspected):
@@ -382,8 +382,8 @@ class Driver:
             for node in addressed:
                 self._lifecycle.send_signal(node, command["number"])
         elif action == "start":
-            for order in command["runs"]:
-                self._begin_run(order, order.get("at_ns", command.get("at_ns")))
+            for start_command in command["runs"]:
+                self._begin_run(start_command, start_command.get("at_ns", command.get("at_ns")))
         elif action == "stop":
             for run in command["runs"]:
                 self._end_run(run)

@@ -34,23 +34,27 @@ class Batch:
     @property
     def runs(self) -> list[int]:
         """Returns the numbers of the batch's runs."""
-        return [replicate.order.run for replicate in self.replicates]
+        return [replicate.start_command.run for replicate in self.replicates]
 
     def again(self, runs: Collection[int], numbers: Iterator[int]) -> Batch:
         """Returns a batch with the same faults that repeats the runs whose numbers are in `runs`.
         The repeated runs get new numbers from `numbers`."""
-        old_replicates = [replicate for replicate in self.replicates if replicate.order.run in runs]
-        orders = [replace(replicate.order, run=next(numbers)) for replicate in old_replicates]
+        old_replicates = [
+            replicate for replicate in self.replicates if replicate.start_command.run in runs
+        ]
+        commands = [
+            replace(replicate.start_command, run=next(numbers)) for replicate in old_replicates
+        ]
         new_replicates = [
-            Replicate(order, replicate.cell, replicate.network_id)
-            for order, replicate in zip(orders, old_replicates, strict=True)
+            Replicate(command, replicate.cell, replicate.network_id)
+            for command, replicate in zip(commands, old_replicates, strict=True)
         ]
         return replace(self, replicates=new_replicates)
 
     def source(self, replicate: Replicate) -> int:
         """Returns the first source of a run. The multicast is expected to reach only the nodes that
         have a path from this source."""
-        sources = replicate.order.sources
+        sources = replicate.start_command.sources
         return sources[0] if isinstance(sources, list) else self.timeline.sources[0]
 
     def facts(self) -> dict[str, Any]:
@@ -128,7 +132,7 @@ def batches(
                 among=timeline.sources,
             )
         )
-        sources = batch_runs[0].order.sources
+        sources = batch_runs[0].start_command.sources
         if follows_source and isinstance(sources, list):  # now it is known what "source" means
             timeline = sampler.draw(batch_seed, sources[0])
         yield Batch(timeline, batch_runs, draw if is_random else None)

@@ -67,9 +67,11 @@ class Horizon:
     @classmethod
     def for_run(cls, run: Replicate) -> Horizon:
         """Returns the horizon of an experiment's run, whose `start_ns` must be set."""
-        round_s = run.order.round_s
+        round_s = run.start_command.round_s
         linger_ns = int(run.cell.run.linger_rounds * round_s * 1e9)
-        return cls(DoublingLimit(run.cell, round_s, run.start_ns), linger_ns, run.order.until_quiet)
+        return cls(
+            DoublingLimit(run.cell, round_s, run.start_ns), linger_ns, run.start_command.until_quiet
+        )
 
     def update(self, status: RunStatus) -> Phase:
         """Moves to the phase that follows from `status`, and returns it."""

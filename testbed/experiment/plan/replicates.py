@@ -18,7 +18,7 @@ from testbed.errors import UsageError
 from testbed.experiment import faults
 from testbed.experiment.cells import Cell
 from testbed.experiment.plan import link_state, saturation, void_reasons
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.experiment.probes.protocol_traits import runs_until_quiet
 from testbed.experiment.programs import catalog
 
@@ -34,9 +34,9 @@ EULER = 0.5772
 
 @dataclass
 class Replicate:
-    """One run: the command that starts it (`order`), and its result."""
+    """One run: the command that starts it, and its result."""
 
-    order: StartCommand
+    start_command: StartCommand
     cell: Cell
     network_id: int
     """The serial number, within the experiment, of the network on which the run takes place."""
@@ -76,17 +76,17 @@ class Replicate:
 
     def row(self) -> dict[str, Any]:
         """Returns the run's row for the table `runs`."""
-        cell, order = self.cell, self.order
+        cell, start_command = self.cell, self.start_command
         return {
-            "run": order.run,
+            "run": start_command.run,
             "cell": cell.index,
             **make_cell_columns(cell),
-            "round_s": order.round_s,
-            "seed": order.seed,
+            "round_s": start_command.round_s,
+            "seed": start_command.seed,
             "boot": self.network_id,
             "start_ns": self.start_ns,
             "stop_ns": self.stop_ns,
-            "until_quiet": order.until_quiet or self.until_idle,
+            "until_quiet": start_command.until_quiet or self.until_idle,
             "quiet_ns": self.quiet_ns,
             "survivors": cell.nodes - len(self.faulty),
             "faulty": sorted(self.faulty),
@@ -208,7 +208,7 @@ def replicates(
     for repeat in range(first, first + count):
         run_seed = derive_seed(seed, "run", cell.index, cell.first_repeat + repeat)
         rng = Random(derive_seed(run_seed, "source"))
-        order = StartCommand(
+        start_command = StartCommand(
             run=next(numbers),
             seed=run_seed,
             protocol=cell.protocol_source,
@@ -228,7 +228,7 @@ def replicates(
             until_quiet=until_quiet,
             settings=cell.run,
         )
-        yield Replicate(order, cell, network_id)
+        yield Replicate(start_command, cell, network_id)
 
 
 def _draw_sources(cell: Cell, rng: Random, candidates: Sequence[int]) -> list[int] | str:

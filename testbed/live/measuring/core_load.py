@@ -1,8 +1,7 @@
 """Measures the core load for `Gossip.core_load` and `Gossip.measure_load`.
 
 This module chooses the rumors and the measurement intervals. `gossip.measurer` counts the packets
-of each interval, and keeps them until the script saves its results. `gossip.order` has the settings
-with which the agents were started.
+of each interval, and keeps them until the script saves its results.
 
 A run is saturated if all hosts gossip its rumor throughout. `can_saturate` says that the protocol
 allows this, because it never stops. The load is steady if the first measured round is known to have
@@ -39,7 +38,7 @@ def measure_current_load(gossip: GossipState, rounds: float) -> float:
     runs = [*monitor.running]
     if not runs:
         notices.warn("all rumors have ended; to measure the load, call multicast().wait() first")
-    if not gossips_forever(gossip.protocol, gossip.order.options):
+    if not gossips_forever(gossip.protocol, gossip.start_command.options):
         runs = monitor.list_gossiping_runs() or runs[-1:]
     rumors = [rumor for rumor in gossip.list_rumors() if rumor.run in runs]
     if len(rumors) > 1:
@@ -59,7 +58,7 @@ def measure_current_load(gossip: GossipState, rounds: float) -> float:
     start_ns = monitor.session.now_ns()
     lengths = [rounds]
     if gossip.measurer.can_saturate:
-        lengths = pace.split_rounds(rounds, gossip.order.round_s)
+        lengths = pace.split_rounds(rounds, gossip.start_command.round_s)
     intervals = []
     for length in lengths:
         intervals.append(gossip.measurer.measure_load(runs, length, _list_hosts_without(rumors)))
@@ -69,7 +68,7 @@ def measure_current_load(gossip: GossipState, rounds: float) -> float:
 def measure_saturated_load(gossip: GossipState, rounds: int | None, repeats: int | None) -> float:
     """Starts new rumors, and returns the core's packets per round while all hosts gossip one of
     them. `rounds` and `repeats` are None for the defaults of `Gossip.measure_load`."""
-    controller, round_s = gossip.controller, gossip.order.round_s
+    controller, round_s = gossip.controller, gossip.start_command.round_s
     controller.check_core()
     if not gossip.measurer.can_saturate:
         raise UsageError(
@@ -130,7 +129,7 @@ def _measure_rumors(
         length: float = rounds_per_rumor
         if may_split:
             remaining_per_run = math.ceil(remaining_rounds / len(runs))
-            length = pace.split_rounds(remaining_per_run, gossip.order.round_s)[0]
+            length = pace.split_rounds(remaining_per_run, gossip.start_command.round_s)[0]
         missing = rumors[0].list_hosts_without_rumor()
         interval = gossip.measurer.measure_load(runs, length, missing, end_half_of_runs)
         remaining_rounds -= length * len(runs)

@@ -2,9 +2,8 @@
 
 It decides which time span of a run is stored, as which kind of run, and whether the run is void
 (invalid). In a saturated run, all hosts already have the rumor, and the core load is measured. A
-"dissemination" run is the spread of one rumor, and a "stream" run records failure detection. A
-run's `order` is the command that started it on the agents; `order.messages` is 0 if the run has no
-rumor, and only detects failures.
+"dissemination" run is the spread of one rumor, and a "stream" run records failure detection. If
+`start_command.messages` is 0, the run has no rumor, and only detects failures.
 
 The *monitor* collects the agents' events, and takes a `Sample` of the packet counters once per
 round. The *packet balance* checks that each datagram was received, or dropped for a known reason.
@@ -63,7 +62,7 @@ class Measurer:
     def __init__(self, controller: RunController) -> None:
         self._controller = controller
         self._monitor, self._balance = controller.monitor, controller.balance
-        self._order = order = controller.order
+        self._start_command = start_command = controller.start_command
         self.gossip_id = uuid.uuid4().hex
         """Identifies the `start_gossip` call in the saved results."""
         self._may_be_late = controller.links.clock == "real"
@@ -75,13 +74,13 @@ class Measurer:
         }
         """The row in a sample's counts of each link (sender, receiver) and router (name, name) that
         has a counter."""
-        is_user_protocol = order.protocol.endswith(".py") and session.program is None
-        self._code = Path(order.protocol).read_bytes() if is_user_protocol else b""
-        files = catalog.list_code_files(order.protocol) if is_user_protocol else []
+        is_user_protocol = start_command.protocol.endswith(".py") and session.program is None
+        self._code = Path(start_command.protocol).read_bytes() if is_user_protocol else b""
+        files = catalog.list_code_files(start_command.protocol) if is_user_protocol else []
         self._modules_hash = provenance.code_hash(files) if len(files) > 1 else ""
         self._settings = RunSettings(
-            round_s=order.round_s,
-            payload_bytes=order.payload_bytes,
+            round_s=start_command.round_s,
+            payload_bytes=start_command.payload_bytes,
             max_horizon_rounds=MAX_HORIZON_ROUNDS,
             clock=controller.links.clock,
         )
@@ -89,8 +88,8 @@ class Measurer:
             self._settings, kind="saturated", sources="all", warmup_rounds=1
         )
         # Only its recorded events can show whether a user's protocol stops sending by itself.
-        self._may_stop = is_user_protocol and "retention" not in order.options
-        forever = self._may_stop or gossips_forever(order.protocol, order.options)
+        self._may_stop = is_user_protocol and "retention" not in start_command.options
+        forever = self._may_stop or gossips_forever(start_command.protocol, start_command.options)
         self.can_saturate = forever and not (self._monitor.detects_failures or session.program)
         """Whether a load measurement of this protocol can be saved as saturated runs."""
         self._saturated_runs: list[Measurement] = []
@@ -105,7 +104,9 @@ class Measurer:
         """Returns the cell (combination of settings) with which an experiment would measure the
         load of the current network for `rounds` rounds."""
         settings = replace(self._saturated_settings, rounds=rounds or self._settings.rounds)
-        cell = saved_cells.make_cell(self._order, self._controller.describe_network(), settings)
+        cell = saved_cells.make_cell(
+            self._start_command, self._controller.describe_network(), settings
+        )
         return replace(protocol_traits.attach_timers(cell), max_run_rounds=rounds)
 
     def measure_load(
@@ -148,7 +149,7 @@ class Measurer:
     def _measure_interval(
         self, runs: Sequence[Run], network: Description, rounds: float, missing: Sequence[str]
     ) -> LoadInterval:
-        monitor, alive, round_s = self._monitor, self._monitor.alive, self._order.round_s
+        monitor, alive, round_s = self._monitor, self._monitor.alive, self._start_command.round_s
         self._controller.check_link_lateness()  # forgets late packets from before this interval
         try:
             for run in runs:
@@ -183,7 +184,7 @@ class Measurer:
         )
         reasons = [VoidReason(late, void_reasons.LATE)] if late else []
         saturated = []
-        for run in (run for run in snapshots if run.order.messages):
+        for run in (run for run in snapshots if run.start_command.messages):
             if not self.can_saturate:
                 self._unsaved_reason = "the protocol does not gossip a rumor forever"
             elif missing:
@@ -218,9 +219,9 @@ class Measurer:
             self._unsaved_reason = ""
         with self._monitor.lock:
             self._monitor.record_changes()
-            by_number = {each.order.run: each for each in self._measure_runs(runs)}
+            by_number = {each.start_command.run: each for each in self._measure_runs(runs)}
             for run in {*runs}.difference(self._monitor.running):
-                if run.order.messages and run.alive <= run.arrivals_ns.keys():
+                if run.start_command.messages and run.alive <= run.arrivals_ns.keys():
                     self._finished[run] = by_number[run.number]
             # A run `has_later_reports` if a host reported a failure after the rumor was complete.
             detections = [self._measure_detection(run) for run in runs if run.has_later_reports]
@@ -233,7 +234,7 @@ class Measurer:
         """Returns the measurement with the packet balance and the link drops of its time span."""
         start_ns = measured.start_ns
         if measured.settings.kind == "saturated":  # the warm-up round is not measured
-            start_ns += round(measured.order.round_s * 1e9)
+            start_ns += round(measured.start_command.round_s * 1e9)
         check = self._balance.get_result(start_ns, measured.stop_ns)
         balance_reasons = [VoidReason(check.error)] if check.error else []
         return replace(
@@ -251,7 +252,7 @@ class Measurer:
             last, superseded = run.closed or now, run.start_ns < runs[-1].start_ns
             if run in self._finished:
                 yield self._finished[run]
-            elif run.order.messages:
+            elif run.start_command.messages:
                 # A stalled rumor ends where the user gave up on it. Otherwise, changes that were
                 # made for later rumors would count as its faults.
                 last_arrival_ns = max(run.arrivals_ns.values(), default=0)
@@ -271,13 +272,13 @@ class Measurer:
                 yield self._measure_idle_time(run, last)
 
     def _measure_dissemination(self, run: Run, last: Sample) -> Measurement:
-        source = int(run.order.sources[0])
+        source = int(run.start_command.sources[0])
         title = f"the rumor from {self._monitor.session.layout.hosts[source]}"
         measured = self._measure_from_start(title, run, last, self._settings)
         rounds = run.round_of(last.time_ns)
         # The "correct" nodes are those that are up and that the source can reach.
         unreached = measured.faults.state.correct(source) - run.arrivals_ns.keys()
-        sending = run.last_send_ns > last.time_ns - SILENT_ROUNDS * run.order.round_s * 1e9
+        sending = run.last_send_ns > last.time_ns - SILENT_ROUNDS * run.start_command.round_s * 1e9
         sending |= not run.last_send_ns  # the run has just begun, or a program records no sends
         if unreached and sending and rounds < self._settings.horizon_rounds:
             early = f"it was still spreading after {rounds:.1f} rounds"
@@ -320,14 +321,14 @@ class Measurer:
     ) -> Measurement:
         """Returns a load interval as a saturated run. Its warm-up is the round before the interval,
         and has no events. As in an experiment, every live host has a delivery at the start."""
-        round_ns = round(run.order.round_s * 1e9)
+        round_ns = round(run.start_command.round_s * 1e9)
         first, last = samples[0], samples[-1]
         settings = self._saturated_settings
         hosts = np.array(sorted(run.alive), np.int32)
         deliveries = np.zeros(len(hosts), RECORD)
         deliveries["time_ns"], deliveries["event"] = first.time_ns - round_ns, Event.deliver
         deliveries["origin"], deliveries["peer"], deliveries["parent"] = (
-            run.order.sources[0],
+            run.start_command.sources[0],
             -1,
             -1,
         )
@@ -367,7 +368,9 @@ class Measurer:
         ):
             reason = f"an experiment cannot represent {undescribed}"
             reasons = [*reasons, VoidReason(reason, void_reasons.UNDESCRIBED)]
-        if not run.alone and (shared := pace.describe_shared_state(run.order, run.network.graph)):
+        if not run.alone and (
+            shared := pace.describe_shared_state(run.start_command, run.network.graph)
+        ):
             reason = f"it shared {shared} with another rumor"
             reasons = [*reasons, VoidReason(reason, void_reasons.SHARED)]
         if counter_error := samples[-1].counter_error:
@@ -377,8 +380,8 @@ class Measurer:
         )
         return Measurement(
             title=title,
-            order=run.order,
-            gossip_seed=self._order.seed,
+            start_command=run.start_command,
+            gossip_seed=self._start_command.seed,
             gossip_id=self.gossip_id,
             code=self._code,
             modules_hash=self._modules_hash,
@@ -418,5 +421,5 @@ def _describe_overdue_rounds(runs: Sequence[Run], last: Sample) -> str:
     if not len(ticks := records[due & (records["event"] == Event.tick)]):
         return ""
     late_ns = np.quantile(ticks["value"] * (ticks["time_ns"] > last.time_ns), 0.99)
-    reason = health.describe_if_late("rounds", float(late_ns) / 1e9, runs[0].order.round_s)
+    reason = health.describe_if_late("rounds", float(late_ns) / 1e9, runs[0].start_command.round_s)
     return reason.text if reason else ""

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from agents.trace import Event
 from testbed.collector.snapshots import Load
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.live.impairments import Direction
 from testbed.live.measuring.detector_reports import DetectorReport
@@ -22,7 +22,7 @@ MAX_RECORDS = 1_000_000
 class Run:
     """The recording of one multicast, or of a failure detector before the first multicast."""
 
-    order: StartCommand
+    start_command: StartCommand
     """The command that started the run on the agents."""
     network: Description
     start_ns: int
@@ -69,7 +69,7 @@ class Run:
 
     @property
     def number(self) -> int:
-        return self.order.run
+        return self.start_command.run
 
     @property
     def has_later_reports(self) -> bool:
@@ -87,7 +87,7 @@ class Run:
 
     def round_of(self, time_ns: int) -> float:
         """Converts a time on the agents' clock into fractional rounds since the run's start."""
-        return (time_ns - self.start_ns) / 1e9 / self.order.round_s
+        return (time_ns - self.start_ns) / 1e9 / self.start_command.round_s
 
     def add_records(self, piece: Piece) -> None:
         records = piece[0]

@@ -1,7 +1,7 @@
 """The commands for gossip at Mininet's prompt. Their docstrings are their help.
 
-A `Gossip` is the set of agents that one `gossip` command started, and `state.order` has their
-settings. A `Spread` reports the progress of one rumor.
+A `Gossip` is the set of agents that one `gossip` command started. A `Spread` reports the progress
+of one rumor.
 """
 
 import importlib
@@ -97,7 +97,7 @@ class GossipCommands:
         if any(spread.missing for spread in spreads):
             return
         is_only_rumor = len(controller.monitor.running) == 1
-        protocol_options = state.order.options
+        protocol_options = state.start_command.options
         is_endless = protocol_options.get("retention") == "forever"
         if is_endless and controller.has_core and is_only_rumor:
             self._count_load("all hosts are now gossiping")
@@ -239,7 +239,7 @@ class GossipCommands:
             raise UsageError(
                 f"{percentage} of {len(monitor.alive)} live hosts is no host; raise the percentage"
             )
-        rng = Random(derive_seed(state.order.seed, "kill", len(monitor.changes)))
+        rng = Random(derive_seed(state.start_command.seed, "kill", len(monitor.changes)))
         return hosts.list_names(rng.sample(sorted(monitor.alive), count))
 
     def do_restart(self, line: str) -> None:

@@ -135,8 +135,7 @@ def format_detector_rows(controller: RunController) -> Iterator[str]:
     """Yields a line for each round in which the hosts that a failure detector considers dead have
     changed. It ends when all live hosts know exactly which hosts are unreachable, or after
     `_DETECTOR_ROUNDS` without a change."""
-    # `order` has the settings with which the agents were started.
-    monitor, round_s = controller.monitor, controller.order.round_s
+    monitor, round_s = controller.monitor, controller.start_command.round_s
     run, printed_ns = monitor.running[-1], 0
     latest: set[tuple[int, int]] = set()
     last_change_s = time.monotonic()

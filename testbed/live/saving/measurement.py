@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from testbed.collector.rows import TimedLoad
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.settings import RunSettings
 from testbed.live.measuring.recorder import Recording
@@ -26,7 +26,7 @@ class Measurement:
 
     title: str
     """A phrase for warnings, such as "the rumor from h1"."""
-    order: StartCommand
+    start_command: StartCommand
     """The command that started the run on the agents."""
     gossip_seed: int
     """The seed of the `start_gossip` call, from which each run's seed is derived."""
@@ -84,4 +84,4 @@ class Measurement:
     @property
     def key(self) -> RunKey:
         """Identifies the run across saves."""
-        return self.gossip_id, self.order.seed, self.settings.kind, self.start_ns
+        return self.gossip_id, self.start_command.seed, self.settings.kind, self.start_ns

@@ -19,7 +19,7 @@ from typing import Any
 from testbed.analysis.queries import faults
 from testbed.errors import UsageError
 from testbed.experiment import Cell
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.experiment.probes.recurring_timers import read_timers
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import RunSettings
@@ -53,7 +53,7 @@ def make_measured_cell(measured: Measurement) -> Cell:
     """Returns the cell of a measured run, including its faults and its label."""
     # `policy` says whether the fault may hit the multicast's source, with the default filled in.
     cell_faults = tuple(replace(fault, source=fault.policy) for fault in measured.faults.faults)
-    cell = make_cell(measured.order, measured.network, measured.settings)
+    cell = make_cell(measured.start_command, measured.network, measured.settings)
     return replace(cell, faults=cell_faults, label=measured.label)
 
 
@@ -81,21 +81,23 @@ def complete_labels(cells: Sequence[Cell]) -> list[Cell]:
     return [replace(cell, label=UNLABELLED) if cell.label is None else cell for cell in cells]
 
 
-def make_cell(order: StartCommand, network: Description, settings: RunSettings) -> Cell:
-    """Returns the cell for live runs with this start command (`order`), network and settings. It
-    stores the network as text, unless a built-in topology reproduces that network."""
+def make_cell(start_command: StartCommand, network: Description, settings: RunSettings) -> Cell:
+    """Returns the cell for live runs with this start command, network and settings. It stores the
+    network as text, unless a built-in topology reproduces that network."""
     cell = Cell(
         index=0,
-        protocol=programs.load(order.protocol).name,
-        protocol_source=order.protocol,
-        options=order.options,
+        protocol=programs.load(start_command.protocol).name,
+        protocol_source=start_command.protocol,
+        options=start_command.options,
         topology=network.topology,
         parameters=_convert_lists_to_tuples(
             json.loads(json.dumps(dict(network.parameters), default=_to_json_value))
         ),
         nodes=network.graph.nodes,
         loss_ratio=network.loss_ratio,
-        timing=programs.UNKNOWN_TIMING if programs.find(order.protocol) else order.timing,
+        timing=programs.UNKNOWN_TIMING
+        if programs.find(start_command.protocol)
+        else start_command.timing,
         run=settings,
     )
     if _is_built_from_settings(cell, network.graph):

@@ -5,9 +5,9 @@ the result of one call of `start_gossip`. If a run has continued since it was sa
 replaced. In virtual time, a run with the seed, cell and history of another gossip's run is a
 duplicate (a *copy*). Rounds that both have measured are stored only once.
 
-A measurement's `order` is the command that started the run on the agents. A "dissemination" run is
-the spread of one rumor, and a "saturated" run measures the load while all hosts gossip. In the
-stored data, a "boot" is one network, and "recording" is the routers' load over a whole gossip.
+A "dissemination" run is the spread of one rumor, and a "saturated" run measures the load while all
+hosts gossip. In the stored data, a "boot" is one network, and "recording" is the routers' load over
+a whole gossip.
 """
 
 import os
@@ -113,8 +113,8 @@ def save(
             return class_source.store_file(Path(source).name, code, folder) if code else source
 
         def relocate(each: Measurement) -> Measurement:
-            stored = store_protocol(each.order.protocol, each.code, each.modules_hash)
-            return replace(each, order=replace(each.order, protocol=stored))
+            stored = store_protocol(each.start_command.protocol, each.code, each.modules_hash)
+            return replace(each, start_command=replace(each.start_command, protocol=stored))
 
         measurements = [*map(relocate, measurements)]
         try:
@@ -170,7 +170,9 @@ def _save_runs(
 def _collect_sources(measurements: Sequence[Measurement]) -> Sources:
     """Returns the user's protocols as they ran, with the files that they have opened."""
     sources = Sources()
-    for path, code in {Path(m.order.protocol): m.code for m in measurements if m.code}.items():
+    for path, code in {
+        Path(m.start_command.protocol): m.code for m in measurements if m.code
+    }.items():
         if path.is_file():
             sources.add_opened_in_runs(path.resolve())
         name = sources.names.get(path.resolve(), path.name)
@@ -206,7 +208,7 @@ class _MergedRuns:
         self._not_checked = [
             f"{NOT_CHECKED}: lost packets of {programs.load(source).name}, because {why}"
             for source, why in dict.fromkeys(
-                (m.order.protocol, m.not_checked) for m in measurements
+                (m.start_command.protocol, m.not_checked) for m in measurements
             )
             if why
         ]
@@ -234,7 +236,7 @@ class _MergedRuns:
         self._origins = [origins[run] for run in sorted(self._kept_runs)]
         """The gossip, the source node, the measured time span and the history of each run."""
         for run, each in enumerate(self._new, int(max(self._kept_runs, default=0)) + 1):
-            origin = {"gossip": each.gossip_id, "source": int(each.order.sources[0])}
+            origin = {"gossip": each.gossip_id, "source": int(each.start_command.sources[0])}
             origin |= {"span_ns": [*each.span_ns], "history": each.history}
             self._origins.append({"run": run, **origin})
         # Record the protocol's periodic timers in each new cell. A dry run finds them.
@@ -275,7 +277,7 @@ class _MergedRuns:
         for each, cell in candidates:
             spans = {}
             if each.settings.clock == "skip":
-                for key in stored[cell, each.order.seed, each.history]:
+                for key in stored[cell, each.start_command.seed, each.history]:
                     if key in kept and key[0] != each.gossip_id:
                         spans[key] = kept[key]["span_ns"]
             count += copies.has_overlap(each, spans.values())
@@ -442,10 +444,10 @@ class _NewRuns(RunTableBuffer):
         faulty = state.failed
         if cell.run.kind == "dissemination":
             # The "correct" nodes are those that are up and that the source can reach.
-            faulty = {*range(cell.nodes)} - state.correct(int(measured.order.sources[0]))
+            faulty = {*range(cell.nodes)} - state.correct(int(measured.start_command.sources[0]))
         # A `Replicate` is the runner's record of one run.
         replicate = Replicate(
-            replace(measured.order, run=run),
+            replace(measured.start_command, run=run),
             cell,
             self._network_numbers[graph],
             measured.start_ns,
@@ -484,7 +486,9 @@ class _NewRuns(RunTableBuffer):
             if each.cell.run.clock == "skip":
                 by_cell.setdefault(each.cell.index, []).append(each)
         for replicates in by_cell.values():
-            cell_events = events[events["run"].isin([each.order.run for each in replicates])]
+            cell_events = events[
+                events["run"].isin([each.start_command.run for each in replicates])
+            ]
             if limits := ignored_limits.check_spare_capacity(
                 replicates[0].cell, replicates, cell_events
             ):
@@ -501,7 +505,7 @@ class _NewRuns(RunTableBuffer):
             }
             self.network_entries.append(entry)
         records, hosts, _ = join_trace_chunks(self._records)
-        starts_ns = pd.Series({each.order.run: each.start_ns for each in self.replicates})
+        starts_ns = pd.Series({each.start_command.run: each.start_ns for each in self.replicates})
         events = make_events(records, hosts, starts_ns)
         self._check_ignored_limits(events)
         runs = void_checks.make_run_table(

@@ -5,9 +5,8 @@ multicast, and no failed node will come back. Its `Horizon`, which is its time l
 it ends. A *batch* is a group of runs that share their faults, and a *session* is a running network
 with its agents. The fault injector's `playback` tracks the fault steps that are still to come.
 
-A `Replicate` is the record of one run. Its `order` is the start command for the agents, in which
-`run` is the run's number. Its `reasons` say why the run is void. A node is *infected* once it has
-the multicast.
+A `Replicate` is the record of one run. Its `reasons` say why the run is void. A node is *infected*
+once it has the multicast.
 """
 
 import time
@@ -123,7 +122,7 @@ class Dissemination:
             if new_runs[0] is self._batch.replicates[0]:
                 self._meter.begin_time_series(new_runs[0])
         for replicate in new_runs:
-            self._active_runs[replicate.order.run] = _ActiveRun(
+            self._active_runs[replicate.start_command.run] = _ActiveRun(
                 replicate, Horizon.for_run(replicate)
             )
 

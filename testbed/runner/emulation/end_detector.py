@@ -4,8 +4,7 @@ Each agent reports whether it still has something to send, and the time of its l
 is *quiet* if no agent has anything left to send, and every message in flight has had time to
 arrive.
 
-A `Replicate` is the record of one run. Its `order` is the start command for the agents, in which
-`run` is the run's number, and `until_quiet` says that the protocol is expected to stop by itself.
+A `Replicate` is the record of one run.
 """
 
 from agents.runtime.activity import MIN_REPORT_INTERVAL_NS
@@ -46,17 +45,17 @@ class EndDetector:
 
     def is_sending(self, replicate: Replicate, now_ns: int) -> bool:
         """Returns whether the run's protocol stops by itself, and has not stopped yet."""
-        return replicate.order.until_quiet and not self._is_quiet(replicate, now_ns)
+        return replicate.start_command.until_quiet and not self._is_quiet(replicate, now_ns)
 
     def record_end(self, replicate: Replicate, now_ns: int) -> None:
         """Records the end of a run. Call it before the agents receive the command to stop."""
         replicate.stop_ns = now_ns
-        if replicate.order.until_quiet and self._is_quiet(replicate, now_ns):
-            last_message_ns = self._session.activity(replicate.order.run).last_message_ns
+        if replicate.start_command.until_quiet and self._is_quiet(replicate, now_ns):
+            last_message_ns = self._session.activity(replicate.start_command.run).last_message_ns
             replicate.note_quiet(last_message_ns)
 
     def _is_quiet(self, replicate: Replicate, now_ns: int) -> bool:
-        activity = self._session.activity(replicate.order.run)
+        activity = self._session.activity(replicate.start_command.run)
         fault_state = self._fault_injector.state
         sending_nodes = activity.busy - fault_state.failed
         # A paused node may still resume, and react to the messages in its queue. `playback` is the

@@ -4,8 +4,7 @@ That clock ignores the links' rates and queue sizes. The result is still valid i
 nearly idle, as `testbed.verdicts.assumptions.SPARE_CAPACITY` defines. Each run is checked
 separately, because in real time the runs on links with limits take place one after another.
 
-A `Replicate` is the record of one run. Its `order` is the start command for the agents, and its
-`reasons` say why it is void.
+A `Replicate` is the record of one run. Its `reasons` say why it is void.
 """
 
 from collections.abc import Sequence
@@ -31,7 +30,7 @@ def check_spare_capacity(
     the check passed; otherwise an empty list."""
     if not (limits := virtual_time.list_link_limits(cell)):
         return []
-    graph, round_s = cell.graph(), replicates[0].order.round_s
+    graph, round_s = cell.graph(), replicates[0].start_command.round_s
     sends = link_utilization.tabulate_sends(events[events["event"] == "send"], round_s)
     link_use = link_utilization.compute_use(sends, round_s, graph)
     conditions = replace(parse_conditions(asdict(cell)), link_use=link_use)

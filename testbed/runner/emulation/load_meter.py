@@ -58,7 +58,7 @@ class LoadMeter:
 
     def _schedule_reading(self, after_ns: int) -> None:
         assert self._series_run is not None
-        start_ns, round_s = self._series_run.start_ns, self._series_run.order.round_s
+        start_ns, round_s = self._series_run.start_ns, self._series_run.start_command.round_s
         ahead_ns = 0 if self._session.virtual_time_fleet else _READ_AHEAD_NS + self._reading_cpu_ns
         next_ns = load_series.find_next_reading_ns(after_ns + ahead_ns - start_ns, round_s)
         self.due_ns = start_ns + next_ns - ahead_ns
@@ -127,7 +127,7 @@ class LoadMeter:
 
     def _group_runs(self, runs: Sequence[Replicate]) -> _Groups:
         if self.collector.counts_by_run:
-            return {run.order.run: [run] for run in runs}
+            return {run.start_command.run: [run] for run in runs}
         return {None: runs}
 
     def _sum_pending(self, groups: _Groups) -> dict[int | None, list[load_series.Reading]]:
@@ -157,7 +157,7 @@ class LoadMeter:
             # Agents send only during their run. Its last interval gets the packets that were
             # still in flight at its end.
             last_ns = run.stop_ns - run.start_ns
-            if self._session.virtual_time_fleet or not run.order.warm_up_s:
+            if self._session.virtual_time_fleet or not run.start_command.warm_up_s:
                 first_ns = 0
         first, last = self._sum_load(first_ns, before), self._sum_load(last_ns, after)
         self._tables.add_series(run, [first, *between, last])

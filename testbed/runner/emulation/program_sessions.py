@@ -4,9 +4,8 @@ A *session* is one running network with a process of the program on each host. A
 not start or cannot work voids only its own cells, and its logs are kept. If none of its output on a
 terminal matches the patterns in its description, it gets a second attempt with a pipe.
 
-The *description* is the program's TOML file. A `Replicate` is the record of one run. Its `order` is
-the start command for the agents, in which `run` is the run's number. Its `reasons` say why the run
-is void. `tables.replicates` buffers the runs until a checkpoint writes them, and
+The *description* is the program's TOML file. A `Replicate` is the record of one run. Its `reasons`
+say why the run is void. `tables.replicates` buffers the runs until a checkpoint writes them, and
 `checkpointed_tables` is empty until that first happens on the current network.
 """
 
@@ -21,7 +20,7 @@ from testbed.errors import Notice
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan import void_reasons
 from testbed.experiment.plan.batches import batches
-from testbed.experiment.plan.orders import SessionReport
+from testbed.experiment.plan.start_command import SessionReport
 from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import Program
@@ -204,7 +203,7 @@ class ProgramSessions:
         """Discards the runs and the diagnosis of a failed session, including run 0, which
         measures the traffic that the program sends while idle."""
         tables = self._tables
-        tables.drop({0, *(each.order.run for each in tables.replicates)})
+        tables.drop({0, *(each.start_command.run for each in tables.replicates)})
         tables.pending.events.clear()
         tables.network = NetworkResults()
         self.findings = ProgramFindings(self.findings.is_impaired)

@@ -3,9 +3,8 @@
 A replay gets the packet losses and delays that were recorded in the emulated run. The built-in
 claim `twins`, which says that both engines agree, uses the result.
 
-A `Replicate` is the record of one run. Its `order` is the start command for the agents, with the
-run's number, protocol and seed. Its `faulty` nodes were down or disconnected at the end. A host's
-*infection* is its first receipt of the multicast.
+A `Replicate` is the record of one run. Its `faulty` nodes were down or disconnected at the end. A
+host's *infection* is its first receipt of the multicast.
 
 Replays do not serve as a control variate to reduce the number of emulated runs. They copy the
 kernel's losses, so a wrong loss ratio would go unnoticed. Differences from a replay are also rare
@@ -55,7 +54,7 @@ def add_replay_columns(
 ) -> pd.DataFrame:
     """Returns the table `runs` with two more columns: how each run compares with its replay
     (`replay`), and the replay's rounds to the last infection (`replay_rounds`)."""
-    replicate_by_run = {replicate.order.run: replicate for replicate in replicates}
+    replicate_by_run = {replicate.start_command.run: replicate for replicate in replicates}
     events_by_run = events.groupby("run")
     results = {}
     for _, numbers in runs[~runs["voided"]].groupby("cell")["run"]:
@@ -92,9 +91,9 @@ def _compare_with_replay(
 ) -> tuple[str, float]:
     """Replays a run in the simulator. Returns "same", "late" (the infection times agree only with
     the hosts' recorded lateness) or "different", and the replay's rounds to the last infection."""
-    order, deliveries = replicate.order, events[events["event"] == "deliver"]
+    start_command, deliveries = replicate.start_command, events[events["event"] == "deliver"]
     emulated_times_ns = dict(zip(deliveries["host"], deliveries["time_ns"], strict=True))
-    round_ns, last_ns = order.round_s * 1e9, max(emulated_times_ns.values())
+    round_ns, last_ns = start_command.round_s * 1e9, max(emulated_times_ns.values())
     is_complete = len(emulated_times_ns) + len(replicate.faulty) == network.nodes
     if not is_complete:  # compare until a round before the end, when all agents were still running
         last_ns = max(last_ns, int(events["time_ns"].max() - round_ns))
@@ -104,11 +103,11 @@ def _compare_with_replay(
     def replay_infections(lateness: bool) -> dict[int, int]:
         simulation = Simulation(
             network,
-            registry.load(order.protocol),
-            order.options,
-            seed=order.seed,
-            round_s=order.round_s,
-            sources=order.sources,
+            registry.load(start_command.protocol),
+            start_command.options,
+            seed=start_command.seed,
+            round_s=start_command.round_s,
+            sources=start_command.sources,
         )
         return replay(simulation, recording, until_ns, lateness=lateness)
 

@@ -12,10 +12,9 @@ In real time, the retry depends on the cell:
 - For streams with a fixed round length, only the late batches are repeated.
 
 A run is *late* if its agents fell behind their schedule. A `Replicate` is the record of one run.
-Its `order` is the start command for the agents, and its `reasons` say why it is void. A *stream* is
-a run with a series of multicasts, and a *batch* is a group of runs that start together.
-`progress.judged` reports how many runs have finished, and how many of them are void.
-`progress.expect` adds seconds to the progress bar's total.
+Its `reasons` say why it is void. A *stream* is a run with a series of multicasts, and a *batch* is
+a group of runs that start together. `progress.judged` reports how many runs have finished, and how
+many of them are void. `progress.expect` adds seconds to the progress bar's total.
 """
 
 from collections.abc import Iterator, Sequence
@@ -109,7 +108,7 @@ class Retries:
             if has_delayed_datagram:
                 for replicate in replicates:
                     replicate.reasons = [DELIVERED_TOO_LATE]
-            runs = {replicate.order.run for replicate in replicates}
+            runs = {replicate.start_command.run for replicate in replicates}
             events = self._tables.read_events(session.trace, self._network_id)
             if not has_delayed_datagram or attempt + 1 == ATTEMPTS:
                 break
@@ -235,7 +234,7 @@ class Retries:
                 )
             self._session.mark_losses()
             round_s, cpu_before_s = (
-                batch.replicates[0].order.round_s,
+                batch.replicates[0].start_command.round_s,
                 self._session.read_cpu_time_s(),
             )
             self._workloads.run_multicasts(limited_cell, batch, round_s)
@@ -284,5 +283,7 @@ class Retries:
     def _check_runs(self, replicates: Sequence[Replicate]) -> tuple[pd.DataFrame, pd.DataFrame]:
         """Returns a table of these runs in which the void ones are marked, and their events."""
         events = self._tables.read_events(self._session.trace, self._network_id)
-        events = events[events["run"].isin([replicate.order.run for replicate in replicates])]
+        events = events[
+            events["run"].isin([replicate.start_command.run for replicate in replicates])
+        ]
         return self._tables.make_run_table(replicates, events, is_preliminary=True), events

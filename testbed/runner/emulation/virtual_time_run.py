@@ -3,12 +3,11 @@
 The clock advances only on command, and skips idle time. Each decision is taken at the same instant
 as in `testbed.runner.simulation.workloads`, so that emulation and simulation give the same records.
 
-A `Replicate` is the record of one run. Its `order` is the start command for the agents, in which
-`run` is the run's number. Its `reasons` say why the run is void. A run's `Horizon` decides when it
-ends: the multicast is first `SPREADING`, and then the run is `LINGERING` for a few rounds after the
-last delivery. A run is *quiet* if no datagram is in flight, and no node will send one. It waits for
-that if `order.until_quiet` is set. The fault injector's `playback` tracks which of the planned
-faults and recoveries are still to come.
+A `Replicate` is the record of one run. Its `reasons` say why the run is void. A run's `Horizon`
+decides when it ends: the multicast is first `SPREADING`, and then the run is `LINGERING` for a few
+rounds after the last delivery. A run is *quiet* if no datagram is in flight, and no node will send
+one. It waits for that if `start_command.until_quiet` is set. The fault injector's `playback` tracks
+which of the planned faults and recoveries are still to come.
 """
 
 from math import inf
@@ -75,7 +74,7 @@ class VirtualTimeRun:
             horizon.update(
                 RunStatus(self._clock.now_ns, done_nodes, is_complete, faults, self._is_sending)
             )
-        if replicate.order.until_quiet and self._advance_clock(horizon.next_ns, "quiet"):
+        if replicate.start_command.until_quiet and self._advance_clock(horizon.next_ns, "quiet"):
             replicate.note_quiet(self._clock.last_message_ns)
         replicate.stop_ns = self._clock.now_ns
         # Record the failed nodes. For a single multicast, these are all but the *correct* nodes,
@@ -84,7 +83,7 @@ class VirtualTimeRun:
         if not self._is_stream:
             correct = self._fault_injector.state.correct(self._source)
             replicate.faulty = frozenset(range(replicate.cell.nodes)) - correct
-        self._session.stop([replicate.order.run])
+        self._session.stop([replicate.start_command.run])
 
     def warm_up(self) -> None:
         """Advances the clock to just before the first multicast of a stream."""
@@ -102,7 +101,7 @@ class VirtualTimeRun:
 
     def _is_sending(self) -> bool:
         """Returns whether the protocol stops by itself, and has not stopped yet."""
-        if not self._replicate.order.until_quiet:
+        if not self._replicate.start_command.until_quiet:
             return False
         return not self._advance_clock(self._clock.now_ns, "quiet")
 
@@ -173,7 +172,10 @@ class VirtualTimeRun:
 
     def _find_exempt_nodes(self) -> frozenset[int]:
         """Returns the failed nodes for which a stream does not wait."""
-        if self._fault_injector.playback.has_pending_recovery or not self._replicate.order.messages:
+        if (
+            self._fault_injector.playback.has_pending_recovery
+            or not self._replicate.start_command.messages
+        ):
             return frozenset()
         return self._fault_injector.faulty
 
@@ -188,15 +190,17 @@ class VirtualTimeRun:
         session, replicate = self._session, self._replicate
         infected, settled = session.infections(0), session.take_settled_nodes(0)
         reports = settled if self._is_stream else infected
-        nodes = {node for run, node in reports if run == replicate.order.run}
+        nodes = {node for run, node in reports if run == replicate.start_command.run}
         if nodes:
             self._done_nodes |= nodes
             self._ever_done_nodes |= nodes
             node_count, seconds = replicate.cell.nodes, self._fault_injector.seconds()
             # Some faults are triggered when a given fraction of the nodes has the multicast.
             self._fault_injector.playback.reached(len(self._ever_done_nodes) / node_count, seconds)
-            rounds = seconds / replicate.order.round_s
-            self._progress.reached(replicate.order.run, len(self._done_nodes), node_count, rounds)
+            rounds = seconds / replicate.start_command.round_s
+            self._progress.reached(
+                replicate.start_command.run, len(self._done_nodes), node_count, rounds
+            )
         self._meter.show_core_load(self._progress)
         replicate.reasons += session.deaths()
         if session.skip_failure and not replicate.reasons:

@@ -2,9 +2,9 @@
 
 In a *dissemination*, a number of multicasts spread at the same time, until each has reached every
 node or its time limit. In a *saturated* cell, every node gossips several multicasts in each round.
-In a *stream*, sources send many multicasts. A `Replicate` is the record of one run, and its `order`
-is the command that starts the run on the agents. Its `reasons` say why the run is void, such as the
-crashed agents that `Session.deaths` reports. A *horizon* is a run's time limit.
+In a *stream*, sources send many multicasts. A `Replicate` is the record of one run. Its `reasons`
+say why the run is void, such as the crashed agents that `Session.deaths` reports. A *horizon* is a
+run's time limit.
 
 The packet counters of all routers are read before and after a group of disseminations or streams.
 In streams and under timed faults, they are also read in each round, but in a large network only at
@@ -119,7 +119,9 @@ class Workloads:
             len(catalog.load(cell.protocol_source).messages)
         )
         for batch in self.make_batches(cell, round_s):
-            can_share_faults = batch.timeline.is_static and not batch.replicates[0].order.warm_up_s
+            can_share_faults = (
+                batch.timeline.is_static and not batch.replicates[0].start_command.warm_up_s
+            )
             group_size = max(1, max_countable_runs) if can_share_faults else 1
             for first in range(0, len(batch.replicates), group_size):
                 self._run_virtual_time_group(
@@ -129,7 +131,7 @@ class Workloads:
     def _run_virtual_time_group(self, batch: Batch) -> None:
         """Runs a group of runs with `clock = "skip"`. They share one injection of faults, and one
         pair of counter readings."""
-        cell, round_s = batch.replicates[0].cell, batch.replicates[0].order.round_s
+        cell, round_s = batch.replicates[0].cell, batch.replicates[0].start_command.round_s
         fault_injector = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
         first_reading = self._collector.read()
         fault_injector.begin()
@@ -139,7 +141,7 @@ class Workloads:
             run = VirtualTimeRun(
                 self._session, batch, replicate, fault_injector, self._meter, self._progress
             )
-            if replicate.order.warm_up_s:
+            if replicate.start_command.warm_up_s:
                 run.warm_up()
                 first_reading = self._collector.read()
             run.run_to_end()
@@ -270,7 +272,7 @@ class Workloads:
         else:
             # Otherwise each first multicast would have the same phase relative to the program's
             # timers.
-            offset_steps = Random(batch.replicates[0].order.seed).random()
+            offset_steps = Random(batch.replicates[0].start_command.seed).random()
             self._idle_traffic.measure(time.monotonic_ns(), offset_steps)
         meter.add_program(cell, self._idle_traffic.readings)
 
@@ -303,7 +305,7 @@ class Workloads:
     ) -> None:
         """Runs these saturated runs together, and counts their packets for `periods` rounds.
         `total_runs` is the number of runs in their cell."""
-        cell, round_s = replicates[0].cell, replicates[0].order.round_s
+        cell, round_s = replicates[0].cell, replicates[0].start_command.round_s
         planned_group_s = estimate_planned_s(self._experiment, cell) * len(replicates) / total_runs
         self._session.wait_until_idle()  # earlier runs must leave no queued packets
         # Draw new random states for burst loss and correlated jitter, so that runs are independent.
@@ -332,7 +334,7 @@ class Workloads:
             if period:
                 self._progress.advance(planned_group_s / periods)
         deaths = self._session.deaths()
-        self._session.stop([replicate.order.run for replicate in replicates])
+        self._session.stop([replicate.start_command.run for replicate in replicates])
         for replicate in replicates:
             replicate.stop_ns = self._session.now_ns()
             replicate.reasons += deaths
@@ -356,7 +358,7 @@ class Workloads:
             session.skip(until_ns)
             failures = session.deaths() or [*filter(None, [session.skip_failure])]
             if failures and not replicates[0].reasons:
-                session.stop([replicate.order.run for replicate in replicates])
+                session.stop([replicate.start_command.run for replicate in replicates])
                 for replicate in replicates:
                     replicate.reasons += failures
             if session.now_ns() >= until_ns:
@@ -389,7 +391,7 @@ class Workloads:
             self._session.shaping.redraw_states()
             self._start_runs(group)
             fault_injector.start_ns = group[0].start_ns
-            if group[0].order.warm_up_s:
+            if group[0].start_command.warm_up_s:
                 reading_s = READ_TIME_PER_LINK_S * len(self._session.graph.links)
                 self._session.wait_until(fault_injector.start_ns / 1e9 - READ_MARGIN_S - reading_s)
                 first_reading = self._collector.read()
@@ -417,7 +419,7 @@ class Workloads:
         A node has *settled* when it has delivered every multicast of the stream, or declared it
         lost. A stream is complete when every node has settled or failed permanently.
         """
-        active_runs = {replicate.order.run: replicate for replicate in group}
+        active_runs = {replicate.start_command.run: replicate for replicate in group}
         horizons = {number: Horizon.for_run(stream) for number, stream in active_runs.items()}
         end_detector = EndDetector(self._session, group[0].cell, round_s, fault_injector)
         self._meter.begin_time_series(group[0])
@@ -482,9 +484,9 @@ class Workloads:
 
     def _start_runs(self, replicates: Sequence[Replicate]) -> None:
         """Starts runs on all agents, and adds their records to the tables."""
-        start_ns = self._session.start([replicate.order for replicate in replicates])
+        start_ns = self._session.start([replicate.start_command for replicate in replicates])
         for replicate in replicates:
-            replicate.start_ns = start_ns + replicate.order.first_multicast_ns
+            replicate.start_ns = start_ns + replicate.start_command.first_multicast_ns
         self._tables.replicates += replicates
 
     def _record_faults(self, cell: Cell, batch: Batch, fault_injector: FaultInjector) -> None:
@@ -510,7 +512,9 @@ class Workloads:
         start."""
         late_s = self._session.shaping.late_ms() / 1e3
         if self._session.program is None:
-            self._load_controller.record_link_lateness(late_s / replicates[0].order.round_s)
+            self._load_controller.record_link_lateness(late_s / replicates[0].start_command.round_s)
         for replicate in replicates:
-            if reason := health.describe_if_late("packets", late_s, replicate.order.round_s):
+            if reason := health.describe_if_late(
+                "packets", late_s, replicate.start_command.round_s
+            ):
                 replicate.reasons.append(reason)

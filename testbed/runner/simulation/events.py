@@ -143,10 +143,10 @@ class EventSimulation(Workloads):
             total = count_runs(cell)
             run_s, left, chunk = expected_s(cell) / total, total, []
             for runs in self._plan_batches(network_id, cell):
-                number = runs[0][0].order.run - 1
+                number = runs[0][0].start_command.run - 1
                 new_network, batch_s = network_id == known and left == total, run_s * len(runs)
                 left -= len(runs)
-                if runs[0][0].order.run <= self._done:
+                if runs[0][0].start_command.run <= self._done:
                     self.progress.expect(-batch_s)  # as a step, it would distort the pace
                     continue
                 chunk.append(PlannedBatch(number, cell, runs, batch_s, new_network, not left))
@@ -191,7 +191,7 @@ class EventSimulation(Workloads):
                 break
         tables = self._make_thin_tables(network) if self.thin else self._make_tables()
         finished = [cell] if done[-1].ends_cell else []
-        facts = self._take_metadata(self.replicates[-1].order.run, finished)
+        facts = self._take_metadata(self.replicates[-1].start_command.run, finished)
         self._records, self._at = [], []
         return len(done), _Part(tables, facts, title, sum(batch.expected_s for batch in done))
 
@@ -246,7 +246,7 @@ class EventSimulation(Workloads):
         return ((run, None) for run in replicates(*known, cell.run.repeats, round_s))
 
     def _make_tables(self) -> dict[str, pd.DataFrame]:
-        start_ns = pd.Series({each.order.run: each.start_ns for each in self.replicates})
+        start_ns = pd.Series({each.start_command.run: each.start_ns for each in self.replicates})
         records = concatenate_records(self._records)
         events = make_events(records, np.concatenate(self._at), start_ns)
         runs = void_checks.make_run_table(self.replicates, events, is_simulated=True)

@@ -89,16 +89,18 @@ class Workloads(RunTableBuffer):
         by_kind.get(batch.cell.run.kind, self._run_disseminations)(network, batch)
 
     def _start_simulation(self, network: Network, replicate: Replicate) -> Simulation:
-        order = replicate.order
-        arguments = order._arguments(_PARAMETERS)
-        arguments["sources"] = order.sources if order.messages else []
+        start_command = replicate.start_command
+        arguments = start_command._arguments(_PARAMETERS)
+        arguments["sources"] = start_command.sources if start_command.messages else []
         arguments["clock"] = self._clock
-        plugin = registry.load(order.protocol)
-        return Simulation(network, plugin, record=Recorder(order.run), **arguments)
+        plugin = registry.load(start_command.protocol)
+        return Simulation(network, plugin, record=Recorder(start_command.run), **arguments)
 
     def _attach_meter(self, simulation: Simulation, run: Replicate) -> None:
         if self._reads_each_round:
-            find_next_ns = partial(load_series.find_next_reading_ns, round_s=run.order.round_s)
+            find_next_ns = partial(
+                load_series.find_next_reading_ns, round_s=run.start_command.round_s
+            )
             graph, sum_amounts = simulation.network.graph, None
             if load_series.records_each_router(graph):
                 has_returns = bool(graph.detour_routers)
@@ -163,7 +165,7 @@ class Workloads(RunTableBuffer):
     def _run_streams(self, network: Network, planned: PlannedBatch) -> None:
         cell, together = planned.cell, planned.shared
         runs = together.replicates
-        start_ns = runs[0].order.first_multicast_ns
+        start_ns = runs[0].start_command.first_multicast_ns
         if cell.faults:
             self.timelines.append(together.facts())
         for replicate in runs:
@@ -257,7 +259,7 @@ def _simulate_to_end(
         if run.cell.run.kind == "stream":
             done_nodes = len(simulation.nodes) - simulation.unsettled
         horizon.update(RunStatus(simulation.now_ns, done_nodes, is_complete, faults, is_sending))
-    if not run.order.until_quiet:
+    if not run.start_command.until_quiet:
         return False
     if fault_injector:
         return simulation.advance_until_quiet(horizon.next_ns, fault_injector.holds_messages)
@@ -288,7 +290,7 @@ def _advance_until_complete(
 def _is_sending(simulation: Simulation, run: Replicate) -> bool:
     """Returns whether TCP still transfers, or a protocol that stops by itself has not stopped
     yet."""
-    if run.order.until_quiet and not simulation.advance_until_quiet(simulation.now_ns):
+    if run.start_command.until_quiet and not simulation.advance_until_quiet(simulation.now_ns):
         return True
     return simulation.transferring()
 
@@ -300,7 +302,7 @@ def _make_fault_injector(
         simulation,
         run.cell.faults,
         batch.timeline,
-        seed=run.order.seed,
+        seed=run.start_command.seed,
         source=batch.source(run),
         start_ns=run.start_ns,
         forgets=run.cell.run.kind != "stream" and protocol_traits.forgets_on_restart(run.cell),

@@ -10,7 +10,7 @@ import pytest
 
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.kernel.nft import Nft
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.records.events import agent_counts
 from testbed.records.fidelity.packet_counts import AgentCounts
 from topologies import two_subnets
@@ -58,11 +58,11 @@ def an_agent_sends_twice_what_it_writes_down(session: Session) -> None:
 
 def run(wrong: Wrong, trace: Path) -> str:
     """The errors of a session with loss in which something goes wrong."""
-    order = StartCommand(
+    start_command = StartCommand(
         1, 1, "push", {"fan_out": 2, "retention": "forever"}, "free", 0.1, "all", payload_bytes=64
     )
     with Session(two_subnets.build(hosts=8, loss_ratio=0.3), ["push"], trace) as session:
-        session.start([order])
+        session.start([start_command])
         wrong(session)
         session.wait_until(time.monotonic() + 1.0)
         session.stop([1])

@@ -18,7 +18,7 @@ from testbed import machine
 from testbed.collector.reader import Collector
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.nfqueue import Nfqueue
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.experiment.plan.void_reasons import VoidReason
 from tests import kernel_features
 from tests.network.capture import Ring, Tcpdump
@@ -37,21 +37,21 @@ def read_core(session: Session):
     return Collector(session, session.graph, session.graph.numbers).read_core_total()
 
 
-def order(run: int, sources: list[int] | str = "all", round_s: float = 0.1) -> StartCommand:
+def make_command(run: int, sources: list[int] | str = "all", round_s: float = 0.1) -> StartCommand:
     options = {"fan_out": 2, "retention": "forever"}
     return StartCommand(run, run, "push", options, "free", round_s, sources, payload_bytes=64)
 
 
 def spread(session: Session, seconds: float) -> None:
     """Lets two multicasts that every node has run for a while."""
-    session.start([order(1), order(2)])
+    session.start([make_command(1), make_command(2)])
     session.wait_until(time.monotonic() + seconds)
     session.stop([1, 2])
 
 
 def run_until(session: Session, run: int, is_done: Callable[[], bool]) -> None:
     """Runs a multicast that every node has, until a condition is met."""
-    session.start([order(run)])
+    session.start([make_command(run)])
     deadline = time.monotonic() + 60  # against hangs only
     while not is_done():
         assert time.monotonic() < deadline
@@ -108,7 +108,9 @@ def test_agents_that_keep_sending_cause_an_error_and_no_crash(
 ) -> None:
     monkeypatch.setattr("testbed.emulator.hosts.accounting.DRAIN_S", 0.3)
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
-        session.start([order(1, round_s=0.02)])  # no glance of 50 ms falls between two rounds
+        session.start(
+            [make_command(1, round_s=0.02)]
+        )  # no glance of 50 ms falls between two rounds
         session.wait_until(time.monotonic() + 0.5)
         session.wait_until_idle()
         session.stop([1])
@@ -213,7 +215,7 @@ def test_a_queue_process_that_dies_voids_the_run(tmp_path: Path) -> None:
     if kernel_features.has_backend("netem"):
         pytest.skip("netem delays here, and not the queue process")
     with Session(graph, ["push"], tmp_path) as session:
-        session.start([order(1)])
+        session.start([make_command(1)])
         backend = session.shaping._backend
         assert isinstance(backend, Nfqueue) and backend.pid is not None
         os.kill(backend.pid, signal.SIGKILL)
@@ -242,7 +244,7 @@ def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
 
 def test_an_agent_that_is_killed_is_reported_and_replaced(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
-        session.start([order(1)])
+        session.start([make_command(1)])
         session.fleet.kill(2, signal.SIGKILL)
         deadline = time.monotonic() + 10
         deaths: list[VoidReason] = []
@@ -251,7 +253,7 @@ def test_an_agent_that_is_killed_is_reported_and_replaced(tmp_path: Path) -> Non
             deaths = session.deaths()
         session.stop([1])
         assert [death.text for death in deaths] == ["the agent of h3 died (SIGKILL)"]
-        session.start([order(2, sources=[0])])
+        session.start([make_command(2, sources=[0])])
         reached: Counter[int] = Counter()
         while reached[2] < 4 and time.monotonic() < deadline:
             reached.update(run for run, _ in session.infections(0.05))
@@ -273,11 +275,11 @@ def test_runs_of_an_agent_that_somebody_stopped_are_void_and_the_others_go_on(
     tmp_path: Path,
 ) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path, agents="process") as session:
-        session.start([order(1)])
+        session.start([make_command(1)])
         session.wait_until(time.monotonic() + 0.3)
         session.stop([1])
         session.wait_until(time.monotonic() + 0.2)
-        session.start([order(2), order(3)])
+        session.start([make_command(2), make_command(3)])
         os.kill(session.fleet.pids[2], signal.SIGSTOP)
         session.stop([2])  # over before it is seen that h3 stands still
         deadline = time.monotonic() + 10
@@ -289,7 +291,7 @@ def test_runs_of_an_agent_that_somebody_stopped_are_void_and_the_others_go_on(
             "the agent of h3 was stopped by a signal (SIGSTOP?)"
         ]
         session.stop([3])
-        session.start([order(4, sources=[0])])  # the new agent of h3 may not be there yet
+        session.start([make_command(4, sources=[0])])  # the new agent of h3 may not be there yet
         reached = set()
         while len(reached) < 4 and time.monotonic() < deadline:
             reached |= {node for run, node in session.infections(0.05) if run == 4}
@@ -331,8 +333,8 @@ def test_an_error_that_is_read_late_voids_its_own_run_and_not_the_next(tmp_path:
     source = re.sub(r" +TYPE = .*\n", "", registry.load("push").path.read_text())
     file.write_text(source.replace("id, store_action = self.new_id()", "raise RuntimeError"))
     with Session(two_subnets.build(hosts=4), ["push", str(file)], tmp_path) as session:
-        session.start([replace(order(1, [0]), protocol=str(file))])
-        session.start([order(2, [0])])
+        session.start([replace(make_command(1, [0]), protocol=str(file))])
+        session.start([make_command(2, [0])])
         reached, deadline = [], time.monotonic() + 10
         while len(reached) < 4 and time.monotonic() < deadline:
             reached += session.infections(0.05)
@@ -348,7 +350,7 @@ def test_busy_agents_get_more_time_to_prepare_a_run(tmp_path, monkeypatch):
         monkeypatch.setattr(session.fleet, "compute_start_lead_s", lambda nodes, runs: 100.0 * runs)
 
         def measure_lead(run):
-            return round((session.start([order(run)]) - session.now_ns()) / 100e9)
+            return round((session.start([make_command(run)]) - session.now_ns()) / 100e9)
 
         assert [measure_lead(1), measure_lead(2)] == [1, 2]
         session.stop([1, 2])

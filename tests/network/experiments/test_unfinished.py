@@ -16,7 +16,7 @@ import pytest
 
 from testbed import experiment
 from testbed.emulator.hosts.session import Session
-from testbed.experiment.plan.orders import SessionReport
+from testbed.experiment.plan.start_command import SessionReport
 from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.progress import Progress
 from testbed.records import run_directory, unfinished

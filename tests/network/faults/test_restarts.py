@@ -10,7 +10,7 @@ import pandas as pd
 import pytest
 
 from testbed.emulator.hosts.session import Session
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.records.events import read_events
 from topologies import two_subnets
 
@@ -64,11 +64,11 @@ class Keeper(Protocol):
 '''
 
 
-def events(folder: Path, order: StartCommand, start_ns: int) -> pd.DataFrame:
-    runs = pd.DataFrame([{"run": order.run, "start_ns": start_ns}])
+def events(folder: Path, start_command: StartCommand, start_ns: int) -> pd.DataFrame:
+    runs = pd.DataFrame([{"run": start_command.run, "start_ns": start_ns}])
     found, torn = read_events(folder, runs)
     assert torn == 0
-    return found[found["run"] == order.run]
+    return found[found["run"] == start_command.run]
 
 
 @pytest.mark.quiet
@@ -76,7 +76,7 @@ def test_a_killed_source_restarts_with_its_stored_state(tmp_path: Path) -> None:
     file = tmp_path / "keeper.py"
     file.write_text(KEEPER)
     common: dict[str, Any] = {"options": {}, "timing": "free", "round_s": 1.0, "payload_bytes": 8}
-    order = StartCommand(
+    start_command = StartCommand(
         run=1,
         seed=1,
         protocol=str(file),
@@ -87,7 +87,7 @@ def test_a_killed_source_restarts_with_its_stored_state(tmp_path: Path) -> None:
         **common,
     )
     with Session(two_subnets.build(hosts=4), [str(file)], tmp_path) as session:
-        start_ns = session.start([order])
+        start_ns = session.start([start_command])
         session.wait_until(start_ns / 1e9 + 0.25)
         session.kill([1])
         killed_ns = time.monotonic_ns()
@@ -100,7 +100,7 @@ def test_a_killed_source_restarts_with_its_stored_state(tmp_path: Path) -> None:
         session.stop([1])
         report = session.finish()
     assert report.errors == []
-    found = events(tmp_path, order, start_ns)
+    found = events(tmp_path, start_command, start_ns)
     notes = found[(found["event"] == "note") & (found["host"] == 1)]
     assert list(notes["value"]) == [0.0, 1.0]
     sent = found[found["event"] == "multicast"].sort_values("time_ns")
@@ -116,9 +116,9 @@ def test_a_killed_source_restarts_with_its_stored_state(tmp_path: Path) -> None:
 def test_deliveries_before_a_restart_count_towards_settling(tmp_path: Path) -> None:
     file = tmp_path / "keeper.py"
     file.write_text(KEEPER)
-    order = StartCommand(1, 1, str(file), {}, "free", 1.0, [1], 8, 5, 0.1, settle=True)
+    start_command = StartCommand(1, 1, str(file), {}, "free", 1.0, [1], 8, 5, 0.1, settle=True)
     with Session(two_subnets.build(hosts=4), [str(file)], tmp_path) as session:
-        start_ns = session.start([order])
+        start_ns = session.start([start_command])
         session.wait_until(start_ns / 1e9 + 0.25)
         session.kill([3])
         session.revive([3])
@@ -127,7 +127,7 @@ def test_deliveries_before_a_restart_count_towards_settling(tmp_path: Path) -> N
         settled = set(session.take_settled_nodes(0))
         session.stop([1])
         assert session.finish().errors == []
-    found = events(tmp_path, order, start_ns)
+    found = events(tmp_path, start_command, start_ns)
     delivered = found[(found["event"] == "deliver") & (found["host"] == 3)]
     whole = delivered["sequence"].nunique() == 5  # else one came while it was down
     assert settled == {(1, 0), (1, 1), (1, 2)} | ({(1, 3)} if whole else set())

@@ -13,7 +13,7 @@ from testbed.emulator.kernel.nft import Nft
 from testbed.emulator.routing import neighbour_tables
 from testbed.emulator.shaping import Shaper, choose, netem
 from testbed.errors import Notice, UsageError
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner.emulation import emulate

@@ -218,7 +218,11 @@ def test_saved_runs_count_each_drop_once_at_its_own_loss(
     select = pace.select_runs_to_repeat
 
     def select_late(runs, attempt):
-        return {run.order.run for run in runs} if attempt < late_attempts else select(runs, attempt)
+        return (
+            {run.start_command.run for run in runs}
+            if attempt < late_attempts
+            else select(runs, attempt)
+        )
 
     monkeypatch.setattr(pace, "select_runs_to_repeat", select_late)
     with testbed.Network("two_subnets", nodes=8) as net:

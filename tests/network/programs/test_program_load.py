@@ -66,7 +66,7 @@ def test_the_resends_of_a_void_run_do_not_count_for_the_next(tmp_path: Path, mon
     def second_is_void(dissemination: Dissemination, start, ended) -> None:
         started: list = []
         original(dissemination, lambda runs: (started.extend(runs), start(runs))[1], ended)
-        if started[0].order.run == 2:
+        if started[0].start_command.run == 2:
             started[0].reasons.append(VoidReason("could not multicast"))
 
     monkeypatch.setattr(Dissemination, "run", second_is_void)

@@ -14,7 +14,7 @@ from agents.large_messages import packets
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping import backend_choice, path_queues
 from testbed.emulator.shaping.nfqueue import Nfqueue
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.records.events import read_events
 from tests.network.simulator_agreement.test_wide_area import both
 from topologies import two_subnets
@@ -22,12 +22,12 @@ from topologies import two_subnets
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 ONCE = {"mode": "fire_and_forget"}  # on a slow machine, acknowledgements would come too late
-ORDER = StartCommand(1, 1, "centralized", ONCE, "free", 5.0, [0], payload_bytes=100_000)
+START_COMMAND = StartCommand(1, 1, "centralized", ONCE, "free", 5.0, [0], payload_bytes=100_000)
 
 
 def spread(session: Session, reached: int, **changes: Any) -> int:
     """Starts a run, and waits until so many nodes have its multicast. Returns the start."""
-    start_ns = session.start([replace(ORDER, **changes)])
+    start_ns = session.start([replace(START_COMMAND, **changes)])
     deadline = time.monotonic() + 30
     while reached > 0:
         assert time.monotonic() < deadline

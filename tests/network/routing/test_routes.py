@@ -20,7 +20,7 @@ from testbed.emulator.hosts.agent_control import AgentControl
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.network import Network
 from testbed.emulator.routing.detours import Detours
-from testbed.experiment.plan.orders import StartCommand
+from testbed.experiment.plan.start_command import StartCommand
 from testbed.records.events import read_events
 from testbed.records.loads import sum_traffic_counts
 from testbed.simulator.events import unicast_paths

@@ -56,7 +56,7 @@ def test_hosts_refuse_a_new_setting_of_the_simulator(tmp_path):
 def test_a_driver_gets_a_new_setting_by_its_name():
     cell = with_new_setting(loaded(), "hosts", "event").cells[0]
     (replicate,) = replicates(1, count(1), 0, cell, 1, round_s=0.25)
-    given = replicate.order._arguments([*RunSpec._fields, "nap_ms"])
+    given = replicate.start_command._arguments([*RunSpec._fields, "nap_ms"])
     assert given["nap_ms"] == 5
     assert {*RunSpec._fields} - {*given} == {"at_ns", "restarts"}
     # The settings are "auto" and "one"; the order has what they mean in this run.

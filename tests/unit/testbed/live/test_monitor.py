@@ -24,9 +24,11 @@ def test_a_reading_that_began_before_the_last_arrival_ends_no_run(monkeypatch, t
     monkeypatch.setattr(monitoring, "Recorder", MagicMock())
     session = MagicMock(trace=tmp_path, collector=MagicMock(read=read_slowly, counts_by_run=False))
     session.graph.nodes, session.now_ns, session.virtual_time_fleet = 2, lambda: clock.now_ns, None
-    order = SimpleNamespace(round_s=1.0, protocol="push", run=1)
-    monitor = monitoring.Monitor(session, MagicMock(), order, MagicMock())
-    run = monitoring.Run(order, None, 105, {0: 105, 1: 120}, monitor.alive, [*monitor.samples])
+    start_command = SimpleNamespace(round_s=1.0, protocol="push", run=1)
+    monitor = monitoring.Monitor(session, MagicMock(), start_command, MagicMock())
+    run = monitoring.Run(
+        start_command, None, 105, {0: 105, 1: 120}, monitor.alive, [*monitor.samples]
+    )
     monitor.running.append(run)
     monitor.sample()
     monitor._close_complete_runs()

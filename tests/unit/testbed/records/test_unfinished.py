@@ -117,7 +117,7 @@ def test_finished_runs_of_a_long_cell_are_not_simulated_again(
     start = simulation.EventSimulation._start_simulation
 
     def counted(self: Any, network: Any, replicate: Any) -> Any:
-        begun.append(replicate.order.run)
+        begun.append(replicate.start_command.run)
         if len(begun) == 6:
             raise KeyboardInterrupt
         return start(self, network, replicate)

@@ -45,7 +45,7 @@ def simulated_here(monkeypatch):
     runs, end = [], events.EventSimulation._finish_run
 
     def noted(self, replicate, *rest):
-        runs.append(replicate.order.run)
+        runs.append(replicate.start_command.run)
         end(self, replicate, *rest)
 
     monkeypatch.setattr(events.EventSimulation, "_finish_run", noted)

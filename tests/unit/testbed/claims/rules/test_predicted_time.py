@@ -18,9 +18,9 @@ from topologies import catalog
 def judge(tmp_path: Path, monkeypatch):
     """Returns the verdicts of C12 on a star, with every rumor from the first host. The first are
     for an experiment, whose sources count as random, and the second for a script."""
-    order = replicates.StartCommand
+    make_command = replicates.StartCommand
     monkeypatch.setattr(
-        replicates, "StartCommand", lambda **fields: order(**fields | {"sources": [0]})
+        replicates, "StartCommand", lambda **fields: make_command(**fields | {"sources": [0]})
     )
 
     def judge(part: str, **settings):

@@ -16,7 +16,7 @@ from testbed.records.events import read_events
 from testbed.runner.emulation.program_sessions import explain_missing_reports
 from testbed.runner.emulation.tables import has_reports
 
-ORDER = {
+START_COMMAND = {
     "run": 1,
     "sources": [0],
     "messages": 1,
@@ -34,7 +34,7 @@ class Told:
         self._path = path / "runs.journal"
         self._journal = SharedTrace(self._path)
         self.runs = Runs(self._journal, 3, lambda report: None, **settings)
-        (self.multicast,) = self.runs.begin(ORDER, 0)
+        (self.multicast,) = self.runs.begin(START_COMMAND, 0)
         self.runs.tell(self.multicast, 10)
 
     def events(self, event: Event) -> list[tuple[int, int]]:
@@ -92,7 +92,7 @@ def test_a_source_delivers_when_it_accepts_the_multicast_and_not_at_the_echo(tol
 def test_only_a_silent_source_has_a_multicast_that_nobody_reports(told: Told, is_silent) -> None:
     for node in (1,) if is_silent else (0, 1):
         told.runs.deliver(node, told.multicast.id, 50)
-    (lost,) = told.runs.begin({**ORDER, "run": 2}, 100)
+    (lost,) = told.runs.begin({**START_COMMAND, "run": 2}, 100)
     told.runs.tell(lost, 100)
     told.runs.accept(lost, 100)
     told.runs.end([2])
@@ -102,7 +102,7 @@ def test_only_a_silent_source_has_a_multicast_that_nobody_reports(told: Told, is
 def test_a_source_that_prints_only_echoes_is_silent(told: Told) -> None:
     for node in (1, 0):
         told.runs.deliver(node, told.multicast.id, 50)
-    (lost,) = told.runs.begin({**ORDER, "run": 2}, 100)
+    (lost,) = told.runs.begin({**START_COMMAND, "run": 2}, 100)
     told.runs.tell(lost, 100)
     told.runs.accept(lost, 100)
     told.runs.end([2])
@@ -110,7 +110,7 @@ def test_a_source_that_prints_only_echoes_is_silent(told: Told) -> None:
 
 
 def test_an_id_that_is_printed_again_names_no_further_multicast(told: Told) -> None:
-    (second,) = told.runs.begin({**ORDER, "run": 2}, 0)
+    (second,) = told.runs.begin({**START_COMMAND, "run": 2}, 0)
     for each in (told.multicast, second):
         told.runs.await_id(each)
     for node, id in ((1, "x"), (0, "a"), (0, "a"), (0, "b")):

@@ -35,19 +35,19 @@ def test_the_load_of_an_endless_echo_is_saved_as_void(tmp_path, monkeypatch) -> 
     monkeypatch.setattr(endless_load.endless, "max_emulated_events", lambda nodes: 1000)
     (path := tmp_path / "echo.py").write_text(ECHO)
     graph, stop_ns = catalog.build("two_subnets", hosts=4), 600_000_000
-    order = gossip_settings.make_order(str(path), graph.nodes, {"seed": 1})
+    start_command = gossip_settings.make_start_command(str(path), graph.nodes, {"seed": 1})
     records = np.zeros(100, RECORD)
     records["event"] = [Event.tick, *[Event.send] * 99]
     measured = Measurement(
         title="the core load",
-        order=replace(order, run=1, sources=[0]),
+        start_command=replace(start_command, run=1, sources=[0]),
         gossip_seed=1,
         gossip_id="first",
         code=path.read_bytes(),
         modules_hash="",
-        settings=RunSettings(round_s=order.round_s, kind="saturated", sources="all"),
+        settings=RunSettings(round_s=start_command.round_s, kind="saturated", sources="all"),
         network=Description("two_subnets", {}, 0.0, graph),
-        faults=convert_to_faults([], graph, 0, stop_ns, order.round_s),
+        faults=convert_to_faults([], graph, 0, stop_ns, start_command.round_s),
         start_ns=0,
         stop_ns=stop_ns,
         records=[(records, np.zeros(100, np.int32), 0)],

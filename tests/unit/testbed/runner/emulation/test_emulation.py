@@ -15,8 +15,8 @@ from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell
 from testbed.experiment.faults.timeline import Timeline
 from testbed.experiment.plan.batches import Batch
-from testbed.experiment.plan.orders import SessionReport
 from testbed.experiment.plan.replicates import Replicate, replicates
+from testbed.experiment.plan.start_command import SessionReport
 from testbed.experiment.plan.void_reasons import LATE, VoidReason
 from testbed.progress import Plain, Progress
 from testbed.runner.emulation import networks
@@ -137,7 +137,7 @@ class Played:
         retries.run_cell(self.cell)
 
     def seeds(self) -> list[int]:
-        return sorted(each.order.seed for each in self.emulation.replicates)
+        return sorted(each.start_command.seed for each in self.emulation.replicates)
 
     def _discard_losses(self) -> None:
         self.forgiven += 1
@@ -164,9 +164,9 @@ def test_runs_of_a_program_that_began_in_a_busy_moment_are_repeated_with_their_s
     first one are disturbed, too."""
     mine = Played("serf", {13, 14, 15})
     mine.play()
-    kept = {each.order.run for each in mine.emulation.replicates}
+    kept = {each.start_command.run for each in mine.emulation.replicates}
     assert kept == {*range(1, 5), *range(17, 41), *range(41, 53)}
-    assert mine.seeds() == sorted(each.order.seed for each in mine.batches[0].replicates)
+    assert mine.seeds() == sorted(each.start_command.seed for each in mine.batches[0].replicates)
     assert len({*mine.seeds()}) == 40 and mine.emulation.pending.repeated_cells == 1
     assert [cell.run.concurrent for cell in mine.cells] == [None, 2]
 
@@ -176,10 +176,10 @@ def test_only_runs_that_were_under_way_in_a_busy_moment_are_repeated() -> None:
     mine = Played("push", {20, 21, 22})
     mine.play()
     assert [len(batch.replicates) for batch in mine.batches] == [40, 5]
-    kept = {each.order.run for each in mine.emulation.replicates}
+    kept = {each.start_command.run for each in mine.emulation.replicates}
     assert kept == {*range(1, 19), *range(24, 41), *range(41, 46)}
     assert {*pd.concat(mine.emulation.pending.events)["run"]} == kept
-    assert mine.seeds() == sorted(each.order.seed for each in mine.batches[0].replicates)
+    assert mine.seeds() == sorted(each.start_command.seed for each in mine.batches[0].replicates)
     assert len({*mine.seeds()}) == 40 and mine.forgiven == 0
 
 
@@ -190,8 +190,11 @@ def test_a_cell_is_repeated_whole_if_most_runs_were_disturbed_or_datagrams_got_l
     mine = Played("push", late, lossless=lossless)
     mine.play()
     assert [len(batch.replicates) for batch in mine.batches] == [40, 40]
-    assert {each.order.run for each in mine.emulation.replicates} == {*range(41, 81)}
-    assert mine.batches[1].replicates[0].order.round_s > mine.batches[0].replicates[0].order.round_s
+    assert {each.start_command.run for each in mine.emulation.replicates} == {*range(41, 81)}
+    assert (
+        mine.batches[1].replicates[0].start_command.round_s
+        > mine.batches[0].replicates[0].start_command.round_s
+    )
     assert mine.forgiven == 1
 
 
