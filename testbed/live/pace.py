@@ -79,7 +79,7 @@ def _tabulate_runs(runs: Sequence[Measurement]) -> tuple[pd.DataFrame, pd.DataFr
             "round_s": each.start_command.round_s,
             "start_ns": each.start_ns,
             "stop_ns": each.stop_ns,
-            **void_reasons.make_columns(each.reasons),
+            **void_reasons.make_columns(each.void_reasons),
         }
         for each in runs
     )

@@ -22,7 +22,7 @@ from testbed.analysis.stats.growth_tests import LOOKS
 from testbed.evaluation.entry import evaluate
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan import saturation
-from testbed.experiment.plan.replicates import compute_concurrency
+from testbed.experiment.plan.run_records import compute_concurrency
 from testbed.progress import Progress
 from testbed.records import unfinished
 from testbed.records.checkpoints import LOOK, Checkpoints

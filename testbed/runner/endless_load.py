@@ -3,8 +3,6 @@
 If every message triggers another over links without delay, the agents are never idle, and the load
 says nothing about the protocol. In the simulator, the clock of such a run never advances. So a busy
 run is simulated once, to distinguish it from a run that merely sends many messages.
-
-A `Replicate` is the record of one run.
 """
 
 import pickle
@@ -16,7 +14,7 @@ import pandas as pd
 from agents import registry
 from agents.runtime import endless
 from testbed.experiment.plan import virtual_time
-from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.run_records import RunRecord
 from testbed.experiment.plan.void_reasons import FAILED, VoidReason
 from testbed.experiment.probes import dry_run
 from testbed.experiment.programs import catalog
@@ -35,14 +33,14 @@ REASON = VoidReason(
 )
 
 
-def find_endless_cells(replicates: Sequence[Replicate], events: pd.DataFrame) -> set[int]:
+def find_endless_cells(run_records: Sequence[RunRecord], events: pd.DataFrame) -> set[int]:
     """Returns the indices of the cells whose agents reply to each other without end."""
-    user_runs = [run for run in replicates if _is_users_protocol_in_real_time(run)]
+    user_runs = [run for run in run_records if _is_users_protocol_in_real_time(run)]
     if not user_runs:
         return set()
     sends = events.loc[events["event"] == "send", ["run", "host"]]
     max_sends = sends.value_counts().groupby("run").max()
-    busy_run_by_cell: dict[int, Replicate] = {}
+    busy_run_by_cell: dict[int, RunRecord] = {}
     for run in user_runs:
         rounds = (run.stop_ns - run.start_ns) / 1e9 / run.start_command.round_s
         if max_sends.get(run.start_command.run, 0) > BUSY_SENDS_PER_ROUND * rounds:
@@ -50,18 +48,18 @@ def find_endless_cells(replicates: Sequence[Replicate], events: pd.DataFrame) ->
     return {cell for cell, run in busy_run_by_cell.items() if _does_simulation_stall(run)}
 
 
-def _is_users_protocol_in_real_time(replicate: Replicate) -> bool:
-    source = replicate.cell.protocol_source
+def _is_users_protocol_in_real_time(record: RunRecord) -> bool:
+    source = record.cell.protocol_source
     return source.endswith(".py") and not (
-        catalog.find(source) or virtual_time.uses_skip_clock(replicate.cell)
+        catalog.find(source) or virtual_time.uses_skip_clock(record.cell)
     )
 
 
-def _does_simulation_stall(replicate: Replicate) -> bool:
+def _does_simulation_stall(record: RunRecord) -> bool:
     """Simulates a run without its faults, and returns whether endless events at one instant keep
     the clock from advancing. A protocol that fails or hangs gives False, because the
     emulated run reports such errors."""
-    start_command, network = replicate.start_command, Network(replicate.cell.graph())
+    start_command, network = record.start_command, Network(record.cell.graph())
     arguments = start_command._arguments(signature(Simulation).parameters)
     arguments["sources"] = start_command.sources if start_command.messages else []
     arguments["max_events"] = endless.max_emulated_events(network.nodes)
@@ -69,9 +67,7 @@ def _does_simulation_stall(replicate: Replicate) -> bool:
     def simulate() -> bool:
         try:
             simulation = Simulation(network, registry.load(start_command.protocol), **arguments)
-            simulation.advance(
-                start_command.first_multicast_ns + replicate.stop_ns - replicate.start_ns
-            )
+            simulation.advance(start_command.first_multicast_ns + record.stop_ns - record.start_ns)
         except StandstillError:
             return True
         return False

@@ -16,7 +16,7 @@ import pandas as pd
 
 from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.experiment import Cell
-from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.run_records import RunRecord
 from testbed.records import load_series, loads
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity.packet_counts import Count
@@ -41,9 +41,8 @@ class RunTableBuffer:
         which last as long as this object."""
         self.checkpoints = Checkpoints() if checkpoints is None else checkpoints
         """The checkpoints, which hold the runs that have left this buffer."""
-        self.replicates: list[Replicate] = []
-        """The record of each run since the last checkpoint: its result, and the command that
-        started it."""
+        self.run_records: list[RunRecord] = []
+        """The runs since the last checkpoint."""
         self.timelines: list[dict[str, Any]] = []
         """For each batch of runs, the faults that were planned and the times at which they were
         injected."""
@@ -92,7 +91,7 @@ class RunTableBuffer:
             "timelines": self.timelines,
         }
         self._checkpointed_networks |= {network["boot"] for network in self.network_entries}
-        self.replicates, self.timelines, self.samples, self.batches = [], [], [], []
+        self.run_records, self.timelines, self.samples, self.batches = [], [], [], []
         self.network_entries, self.hosts, self._loads, self._series = [], [], [], []
         self._router_series = []
         return metadata
@@ -104,7 +103,7 @@ class RunTableBuffer:
         """Removes runs that will be repeated, given by their numbers. The packet counts of their
         whole batches are removed too, because an external program's packets cannot be attributed to
         single runs."""
-        self.replicates = [run for run in self.replicates if run.start_command.run not in runs]
+        self.run_records = [run for run in self.run_records if run.start_command.run not in runs]
         self.timelines = [entry for entry in self.timelines if runs.isdisjoint(entry["runs"])]
         self.batches = [row for row in self.batches if runs.isdisjoint(_list_run_numbers(row))]
         kept_batches = {row["batch"] for row in self.batches}
@@ -123,15 +122,15 @@ class RunTableBuffer:
             entries = {"graph": graph.name, "nodes": graph.nodes, **entries}
         self.network_entries.append({"boot": network_id, **entries})
 
-    def add_traffic(self, replicates: Sequence[Replicate], traffic: Traffic) -> None:
+    def add_traffic(self, run_records: Sequence[RunRecord], traffic: Traffic) -> None:
         """Records the collector's counts for one batch of runs."""
-        self.add_batch(replicates, traffic.core_samples, traffic.busy_ns)
+        self.add_batch(run_records, traffic.core_samples, traffic.busy_ns)
         for period in traffic.periods:
-            self.add_load(replicates, *period)
+            self.add_load(run_records, *period)
 
     def add_batch(
         self,
-        replicates: Sequence[Replicate],
+        run_records: Sequence[RunRecord],
         samples: Sequence[tuple[int, Sequence[Count]]],
         busy_ns: int | None = None,
     ) -> None:
@@ -141,13 +140,13 @@ class RunTableBuffer:
         that time. Each interval between two samples becomes a row of `batches`. `busy_ns` is the
         mean duration of a run; with None, the runs lasted for the whole interval.
         """
-        start_command = replicates[0].start_command
-        run_columns = {"runs": len(replicates), "first_run": start_command.run, "idle": False}
-        self._add_counts(replicates[0].cell, start_command.round_s, samples, busy_ns, run_columns)
+        start_command = run_records[0].start_command
+        run_columns = {"runs": len(run_records), "first_run": start_command.run, "idle": False}
+        self._add_counts(run_records[0].cell, start_command.round_s, samples, busy_ns, run_columns)
 
     def add_load(
         self,
-        replicates: Sequence[Replicate],
+        run_records: Sequence[RunRecord],
         amounts: loads.TrafficCounts,
         length_ns: float | npt.NDArray[np.int64] | None = None,
         last_interval: int = 0,
@@ -159,14 +158,14 @@ class RunTableBuffer:
         it is the runs' mean `window_ns`.
         """
         if length_ns is None:
-            length_ns = sum(replicate.window_ns for replicate in replicates) / len(replicates)
-        rounds = length_ns / 1e9 * len(replicates) / replicates[0].start_command.round_s
+            length_ns = sum(record.window_ns for record in run_records) / len(run_records)
+        rounds = length_ns / 1e9 * len(run_records) / run_records[0].start_command.round_s
         batch = self._get_last_batch_number()
         self._loads.append(
-            loads.Measurement(replicates[0].cell, batch, last_interval, rounds, amounts)
+            loads.Measurement(run_records[0].cell, batch, last_interval, rounds, amounts)
         )
 
-    def add_series(self, run: Replicate, readings: Sequence[load_series.Reading]) -> None:
+    def add_series(self, run: RunRecord, readings: Sequence[load_series.Reading]) -> None:
         """Records the load over time for the latest batch, whose first run is `run`."""
         graph, round_s = run.cell.graph(), run.start_command.round_s
         if not graph.cores:
@@ -185,15 +184,15 @@ class RunTableBuffer:
         run."""
         self._add_counts(cell, round_s, samples, None, {"runs": 1, "first_run": 0, "idle": True})
 
-    def add_program(self, cell: Cell, replicates: Sequence[Replicate], traffic: Traffic) -> None:
+    def add_program(self, cell: Cell, run_records: Sequence[RunRecord], traffic: Traffic) -> None:
         """Records the collector's counts for one batch of an external program's runs.
 
         The first period contains the runs; later ones contain the traffic that follows them. Each
-        period's length is divided equally among the runs. With no `replicates`, the counts are the
+        period's length is divided equally among the runs. With no `run_records`, the counts are the
         program's idle traffic.
         """
-        if replicates:
-            self.add_batch(replicates, traffic.core_samples)
+        if run_records:
+            self.add_batch(run_records, traffic.core_samples)
         else:
             self.add_idle_traffic(cell, cell.run.planned_round_s, traffic.core_samples)
         for period, row in zip(traffic.periods, self.batches[-len(traffic.periods) :], strict=True):

@@ -1,8 +1,7 @@
 """Builds the table `runs`, and applies the checks that void a run (exclude it from the analysis).
 
 Emulated experiments, the simulator and scripts all call `make_run_table`. Failures that are noticed
-during a run, such as the death of an agent, are already in `Replicate.reasons`. A `Replicate` is
-the record of one run.
+during a run, such as the death of an agent, are already in `RunRecord.void_reasons`.
 """
 
 from collections.abc import Mapping, Sequence
@@ -10,14 +9,14 @@ from dataclasses import replace
 
 import pandas as pd
 
-from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.run_records import RunRecord
 from testbed.records.fidelity import health, unsent_deliveries
 from testbed.records.fidelity.expected_lateness import Window, without_expected_lateness
 from testbed.runner import endless_load
 
 
 def make_run_table(
-    replicates: Sequence[Replicate],
+    run_records: Sequence[RunRecord],
     events: pd.DataFrame,
     *,
     fault_windows: Mapping[int, Sequence[Window]] | None = None,
@@ -40,12 +39,12 @@ def make_run_table(
     """
     endless_cells: set[int] = set()
     if not (is_simulated or is_preliminary):
-        endless_cells = endless_load.find_endless_cells(replicates, events)
+        endless_cells = endless_load.find_endless_cells(run_records, events)
     unsent_reasons = unsent_deliveries.find_void_reasons(events)
     timer_hosts = {} if is_simulated else _find_hosts_with_timers(events)
     rows = []
-    for run in replicates:
-        reasons = [*run.reasons]
+    for run in run_records:
+        reasons = [*run.void_reasons]
         if run.cell.index in endless_cells:
             reasons.insert(0, endless_load.REASON)  # first, because it causes the others
         if run.start_command.run in unsent_reasons and (is_simulated or not _has_kill_fault(run)):
@@ -53,7 +52,7 @@ def make_run_table(
         pending = run.pending
         if timer_hosts.get(run.start_command.run, set()) - run.faulty:
             pending = pending or "events"
-        rows.append(replace(run, reasons=reasons, pending=pending).row())
+        rows.append(replace(run, void_reasons=reasons, pending=pending).row())
     runs = pd.DataFrame(rows)
     if is_simulated:
         # `LATENESS_CHECKS` names the columns that measure lateness, which is 0 in a simulation.
@@ -84,7 +83,7 @@ def _find_hosts_with_timers(events: pd.DataFrame) -> dict[int, set[int]]:
     return hosts
 
 
-def _has_kill_fault(run: Replicate) -> bool:
+def _has_kill_fault(run: RunRecord) -> bool:
     """Returns whether a fault kills agents. An emulated source that is killed may not have written
     the record of its multicast, which then looks as if nobody had sent it."""
     # `fault.record` describes the kind of fault, and `steps` are its actions.

@@ -19,7 +19,7 @@ from agents.parts import message_store, targets
 from agents.parts.rumor_set import Rumours
 from agents.timing import Timing
 from testbed.analysis.metrics.spread import rounds_to_all
-from testbed.experiment.plan import replicates
+from testbed.experiment.plan import run_records
 from testbed.records.tables import RunTables
 from testbed.simulator.events import unicast_paths
 from tests.mutants import checks
@@ -265,11 +265,11 @@ NETWORKS = (
 
 def _node_zero(true: Any) -> Any:
     def drawn(*given: Any) -> Any:
-        for replicate in true(*given):
+        for record in true(*given):
             yield replace(
-                replicate,
+                record,
                 start_command=replace(
-                    replicate.start_command, sources=[replicate.start_command.sources[0] // 2]
+                    record.start_command, sources=[record.start_command.sources[0] // 2]
                 ),
             )
 
@@ -310,7 +310,7 @@ RUNNERS = (
     (
         "sources are drawn from the lower half",
         "sources",
-        wrapped(replicates, "replicates", _node_zero),
+        wrapped(run_records, "plan_runs", _node_zero),
     ),
     ("a counter is not reset between periods", "C11 recorded", spoiling(_not_reset)),
     ("packets are counted on their way in and out", "C11 recorded", spoiling(_counts_both_ways)),

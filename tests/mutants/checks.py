@@ -25,7 +25,7 @@ from testbed.analysis.theory.pull_chain import pull_chain
 from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.theory.push_pull_chain import push_pull_chain
 from testbed.claims.rules import target_check
-from testbed.experiment.plan import replicates
+from testbed.experiment.plan import run_records
 from testbed.progress import Progress
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
@@ -183,7 +183,7 @@ def chain(protocol: str, loss_ratio: float = 0.0) -> Callable[[], str]:
 def sources() -> str:
     """Where the multicasts of an experiment begin: at any node alike."""
     cell = experiment.load("latency", settings=("nodes=8", "protocol=push")).cells[0]
-    runs = replicates.replicates(1, count(1), 0, cell, 2000, 0.5)
+    runs = run_records.plan_runs(1, count(1), 0, cell, 2000, 0.5)
     begun = Counter(run.start_command.sources[0] for run in runs)
     p = estimates.g_test([begun[node] for node in range(8)], [1 / 8] * 8)
     return f"p = {p:.1g}" if p < LEAST_P else ""

@@ -17,7 +17,7 @@ from testbed.experiment import dead_ratio_fault
 from testbed.experiment.cells import Cell
 from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.timeline import Timeline
-from testbed.experiment.plan.replicates import Replicate, compute_concurrency, replicates
+from testbed.experiment.plan.run_records import RunRecord, compute_concurrency, plan_runs
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,7 @@ class Batch:
 
     timeline: Timeline
     """The faults of the batch: what happens to which nodes, and when."""
-    replicates: list[Replicate]
+    run_records: list[RunRecord]
     draw: int | None = None
     """The number of the draw of random faults within the cell; None if no fault is random. The
     parts of a divided batch have the same number."""
@@ -34,27 +34,23 @@ class Batch:
     @property
     def runs(self) -> list[int]:
         """Returns the numbers of the batch's runs."""
-        return [replicate.start_command.run for replicate in self.replicates]
+        return [record.start_command.run for record in self.run_records]
 
     def again(self, runs: Collection[int], numbers: Iterator[int]) -> Batch:
         """Returns a batch with the same faults that repeats the runs whose numbers are in `runs`.
         The repeated runs get new numbers from `numbers`."""
-        old_replicates = [
-            replicate for replicate in self.replicates if replicate.start_command.run in runs
+        old_records = [record for record in self.run_records if record.start_command.run in runs]
+        commands = [replace(record.start_command, run=next(numbers)) for record in old_records]
+        new_records = [
+            RunRecord(command, record.cell, record.network_id)
+            for command, record in zip(commands, old_records, strict=True)
         ]
-        commands = [
-            replace(replicate.start_command, run=next(numbers)) for replicate in old_replicates
-        ]
-        new_replicates = [
-            Replicate(command, replicate.cell, replicate.network_id)
-            for command, replicate in zip(commands, old_replicates, strict=True)
-        ]
-        return replace(self, replicates=new_replicates)
+        return replace(self, run_records=new_records)
 
-    def source(self, replicate: Replicate) -> int:
+    def source(self, record: RunRecord) -> int:
         """Returns the first source of a run. The multicast is expected to reach only the nodes that
         have a path from this source."""
-        sources = replicate.start_command.sources
+        sources = record.start_command.sources
         return sources[0] if isinstance(sources, list) else self.timeline.sources[0]
 
     def facts(self) -> dict[str, Any]:
@@ -65,7 +61,7 @@ class Batch:
         }
         return {
             **({"sides": partition_sides} if partition_sides else {}),
-            "cell": self.replicates[0].cell.index,
+            "cell": self.run_records[0].cell.index,
             **({} if self.draw is None else {"draw": self.draw}),
             "runs": self.runs,
             "steps": [
@@ -81,7 +77,7 @@ class Batch:
         }
 
 
-def make_saturated_batch(cell: Cell, mine: list[Replicate]) -> Batch:
+def make_saturated_batch(cell: Cell, mine: list[RunRecord]) -> Batch:
     """Returns one batch with all runs (`mine`) of a saturated cell. Its faults are permanent and
     not random, so no seed is needed."""
     return Batch(FaultSampler(cell.faults, cell.graph(), 1.0, 1.0).draw(0), mine)
@@ -121,7 +117,7 @@ def batches(
         batch_seed = derive_seed(seed, "faults", cell.index, draw)
         timeline = sampler.draw(batch_seed)
         batch_runs = list(
-            replicates(
+            plan_runs(
                 seed,
                 numbers,
                 network_id,

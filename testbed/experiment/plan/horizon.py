@@ -16,7 +16,7 @@ from testbed.experiment.cells import Cell
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.kinds import GOODBYE_S, generate_lasting_steps, generate_leave_steps
 from testbed.experiment.faults.timeline import State
-from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.run_records import RunRecord
 from testbed.experiment.settings import MAX_HORIZON_ROUNDS, RunSettings, gossips_forever
 
 
@@ -65,7 +65,7 @@ class Horizon:
         self._until_quiet = until_quiet
 
     @classmethod
-    def for_run(cls, run: Replicate) -> Horizon:
+    def for_run(cls, run: RunRecord) -> Horizon:
         """Returns the horizon of an experiment's run, whose `start_ns` must be set."""
         round_s = run.start_command.round_s
         linger_ns = int(run.cell.run.linger_rounds * round_s * 1e9)

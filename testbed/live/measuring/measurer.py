@@ -239,7 +239,7 @@ class Measurer:
         balance_reasons = [VoidReason(check.error)] if check.error else []
         return replace(
             measured,
-            reasons=[*balance_reasons, *measured.reasons],
+            void_reasons=[*balance_reasons, *measured.void_reasons],
             unexplained=check.error,
             not_checked=check.not_checked,
             loss_periods=self._balance.loss_periods.select(start_ns, measured.stop_ns),
@@ -283,7 +283,8 @@ class Measurer:
         if unreached and sending and rounds < self._settings.horizon_rounds:
             early = f"it was still spreading after {rounds:.1f} rounds"
             return replace(
-                measured, reasons=[*measured.reasons, VoidReason(early, void_reasons.CUT_SHORT)]
+                measured,
+                void_reasons=[*measured.void_reasons, VoidReason(early, void_reasons.CUT_SHORT)],
             )
         return measured
 
@@ -397,7 +398,7 @@ class Measurer:
             counter_rows=self.counter_rows,
             # The periods in which a node may be late, because a fault had paused or killed it.
             restarts=[*monitor.injector.windows],
-            reasons=reasons,
+            void_reasons=reasons,
             discarded=run.discarded,
             series=_make_series(run, samples, start_ns),
             # The nodes that have counters but are not routers, that is, the switches.

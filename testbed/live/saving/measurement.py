@@ -52,7 +52,7 @@ class Measurement:
     counter."""
     restarts: Sequence[Window]
     """The time spans in which a fault, such as a restart, delayed a node."""
-    reasons: Sequence[VoidReason]
+    void_reasons: Sequence[VoidReason]
     """Why the run is void (invalid). Checking its records may add further reasons."""
     span_ns: tuple[int, int] = (0, 0)
     """When the measured time began and ended, since the agents started the run. A load measurement

@@ -39,7 +39,7 @@ from testbed.experiment.expect.fitted_defaults import fit_metrics
 from testbed.experiment.files.private_files import hide_passwords
 from testbed.experiment.plan import void_reasons
 from testbed.experiment.plan.batches import Batch
-from testbed.experiment.plan.replicates import Replicate, make_cell_columns
+from testbed.experiment.plan.run_records import RunRecord, make_cell_columns
 from testbed.experiment.probes import protocol_traits
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.sources import Sources
@@ -445,20 +445,19 @@ class _NewRuns(RunTableBuffer):
         if cell.run.kind == "dissemination":
             # The "correct" nodes are those that are up and that the source can reach.
             faulty = {*range(cell.nodes)} - state.correct(int(measured.start_command.sources[0]))
-        # A `Replicate` is the runner's record of one run.
-        replicate = Replicate(
+        record = RunRecord(
             replace(measured.start_command, run=run),
             cell,
             self._network_numbers[graph],
             measured.start_ns,
             measured.stop_ns,
             faulty=frozenset(faulty),
-            reasons=[*measured.reasons],
+            void_reasons=[*measured.void_reasons],
         )
-        self.replicates.append(replicate)
+        self.run_records.append(record)
         if cell.faults:
             # `facts` returns the faults as an entry for the manifest.
-            self.timelines.append(Batch(timeline, [replicate]).facts())
+            self.timelines.append(Batch(timeline, [record]).facts())
         link_failures = (step for step in timeline.steps if step.do == "down")
         self._disconnected[run] = frozenset(node for step in link_failures for node in step.nodes)
         self._restarts[run] = measured.restarts
@@ -466,9 +465,9 @@ class _NewRuns(RunTableBuffer):
         records["run"] = run
         self._records.append((records, hosts, 0))
         if measured.loads:
-            self._add_loads(measured, replicate)
+            self._add_loads(measured, record)
 
-    def _add_loads(self, measured: Measurement, run: Replicate) -> None:
+    def _add_loads(self, measured: Measurement, run: RunRecord) -> None:
         readings = [(time_ns - run.start_ns, load) for time_ns, load in measured.loads]
         traffic = tabulate_periods(readings, loads.choose_reading_periods(len(readings) - 1))
         # Routers and links without counters get -1, and `write` omits them.
@@ -481,16 +480,16 @@ class _NewRuns(RunTableBuffer):
     def _check_ignored_limits(self, events: pd.DataFrame) -> None:
         """Voids the runs in virtual time that came near a link's rate or queue limit, because
         virtual time ignores those limits."""
-        by_cell: dict[int, list[Replicate]] = {}
-        for each in self.replicates:
+        by_cell: dict[int, list[RunRecord]] = {}
+        for each in self.run_records:
             if each.cell.run.clock == "skip":
                 by_cell.setdefault(each.cell.index, []).append(each)
-        for replicates in by_cell.values():
+        for run_records in by_cell.values():
             cell_events = events[
-                events["run"].isin([each.start_command.run for each in replicates])
+                events["run"].isin([each.start_command.run for each in run_records])
             ]
             if limits := ignored_limits.check_spare_capacity(
-                replicates[0].cell, replicates, cell_events
+                run_records[0].cell, run_records, cell_events
             ):
                 self.checkpoints.add({}, notes=[{"limits_left_out": limits}])
 
@@ -505,11 +504,11 @@ class _NewRuns(RunTableBuffer):
             }
             self.network_entries.append(entry)
         records, hosts, _ = join_trace_chunks(self._records)
-        starts_ns = pd.Series({each.start_command.run: each.start_ns for each in self.replicates})
+        starts_ns = pd.Series({each.start_command.run: each.start_ns for each in self.run_records})
         events = make_events(records, hosts, starts_ns)
         self._check_ignored_limits(events)
         runs = void_checks.make_run_table(
-            self.replicates,
+            self.run_records,
             events,
             fault_windows=self._restarts,
             unplugged_nodes=self._disconnected,
@@ -533,7 +532,7 @@ def _remove_replaced_runs(
     """Removes a new run's earlier save from `kept`. A valid multicast also replaces its stored
     copies, which are only its beginning."""
     kept.pop(new.key, None)
-    if new.settings.kind != "saturated" and not new.reasons:
+    if new.settings.kind != "saturated" and not new.void_reasons:
         for key in copy_keys:
             del kept[key]
 

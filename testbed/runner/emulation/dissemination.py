@@ -5,8 +5,7 @@ multicast, and no failed node will come back. Its `Horizon`, which is its time l
 it ends. A *batch* is a group of runs that share their faults, and a *session* is a running network
 with its agents. The fault injector's `playback` tracks the fault steps that are still to come.
 
-A `Replicate` is the record of one run. Its `reasons` say why the run is void. A node is *infected*
-once it has the multicast.
+A node is *infected* once it has the multicast.
 """
 
 import time
@@ -21,7 +20,7 @@ from testbed.experiment import Cell
 from testbed.experiment.plan.batches import Batch
 from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus
 from testbed.experiment.plan.link_state import find_fixed_concurrency, runs_interfere
-from testbed.experiment.plan.replicates import Replicate, compute_spacing_s
+from testbed.experiment.plan.run_records import RunRecord, compute_spacing_s
 from testbed.experiment.probes import protocol_traits
 from testbed.progress import Progress
 from testbed.runner.emulation.end_detector import EndDetector
@@ -36,7 +35,7 @@ noticed later."""
 class _ActiveRun:
     """A run that has started and not ended yet."""
 
-    replicate: Replicate
+    record: RunRecord
     horizon: Horizon
     infected: set[int] = field(default_factory=set)
     """The nodes that have the multicast."""
@@ -65,20 +64,20 @@ class Dissemination:
         self._meter = meter
         self._progress = progress
         self._round_ns = round_s * 1e9
-        self._concurrency, self._spacing_s = len(batch.replicates), compute_spacing_s(cell)
+        self._concurrency, self._spacing_s = len(batch.run_records), compute_spacing_s(cell)
         if user_concurrency := find_fixed_concurrency(cell):
             self._concurrency = min(user_concurrency, self._concurrency)
             self._spacing_s = round_s / self._concurrency
         self._runs_interfere = runs_interfere(cell)
         """Whether a run can leave state on the links, such as a queue, that affects the next
         run."""
-        self._waiting_runs = deque(batch.replicates)
+        self._waiting_runs = deque(batch.run_records)
         self._active_runs: dict[int, _ActiveRun] = {}
         self._forgets_on_restart = protocol_traits.forgets_on_restart(cell)
         """Whether a node loses its multicasts when it restarts."""
 
     def run(
-        self, start_on_agents: Callable[[list[Replicate]], None], on_end: Callable[[int], None]
+        self, start_on_agents: Callable[[list[RunRecord]], None], on_end: Callable[[int], None]
     ) -> None:
         """Runs the batch to its end. Its faults last until the caller ends the `fault_injector`.
 
@@ -107,7 +106,7 @@ class Dissemination:
                 self._forget_restarted_nodes()
                 on_end(self._stop_finished_runs())
 
-    def _start_runs(self, start_on_agents: Callable[[list[Replicate]], None], count: int) -> None:
+    def _start_runs(self, start_on_agents: Callable[[list[RunRecord]], None], count: int) -> None:
         new_runs = [
             self._waiting_runs.popleft() for _ in range(min(count, len(self._waiting_runs)))
         ]
@@ -118,12 +117,12 @@ class Dissemination:
                 # Randomize the state of each link's loss model, such as being in a burst.
                 self._session.shaping.redraw_states()
             start_on_agents(new_runs)
-            self.fault_injector.start_ns = self._batch.replicates[0].start_ns
-            if new_runs[0] is self._batch.replicates[0]:
+            self.fault_injector.start_ns = self._batch.run_records[0].start_ns
+            if new_runs[0] is self._batch.run_records[0]:
                 self._meter.begin_time_series(new_runs[0])
-        for replicate in new_runs:
-            self._active_runs[replicate.start_command.run] = _ActiveRun(
-                replicate, Horizon.for_run(replicate)
+        for record in new_runs:
+            self._active_runs[record.start_command.run] = _ActiveRun(
+                record, Horizon.for_run(record)
             )
 
     def _poll_agents(self, timeout_s: float) -> None:
@@ -138,13 +137,13 @@ class Dissemination:
                 infected_ratio = len(run.ever_infected) / self._node_count
                 # Some faults are triggered when a given fraction of the nodes is infected.
                 self.fault_injector.playback.reached(infected_ratio, self.fault_injector.seconds())
-                rounds = (self._session.now_ns() - run.replicate.start_ns) / self._round_ns
+                rounds = (self._session.now_ns() - run.record.start_ns) / self._round_ns
                 self._progress.reached(number, len(run.infected), self._node_count, rounds)
         self._meter.read_if_due(self.fault_injector.next_s - self.fault_injector.seconds())
         self._meter.show_core_load(self._progress)
         for death in self._session.deaths():
             for run in self._active_runs.values():
-                run.replicate.reasons.append(death)
+                run.record.void_reasons.append(death)
 
     def _forget_restarted_nodes(self) -> None:
         """Counts restarted nodes as uninfected again, if the protocol loses its state in a
@@ -159,23 +158,23 @@ class Dissemination:
         now_ns = self._session.now_ns()
         ended_runs = []
         for number, run in self._active_runs.items():
-            replicate = run.replicate
-            correct_nodes = self.fault_injector.state.correct(self._batch.source(replicate))
+            record = run.record
+            correct_nodes = self.fault_injector.state.correct(self._batch.source(record))
             # A source reports its own delivery before the run's start time. Without the first
             # condition, a run could therefore be complete before it has started.
             is_complete = (
-                now_ns >= replicate.start_ns
+                now_ns >= record.start_ns
                 and not self.fault_injector.playback.has_pending_recovery
                 and correct_nodes <= run.infected
             )
-            is_sending = partial(self._end_detector.is_sending, replicate, now_ns)
+            is_sending = partial(self._end_detector.is_sending, record, now_ns)
             status = RunStatus(
                 now_ns, len(run.infected), is_complete, self.fault_injector.state, is_sending
             )
-            if run.horizon.update(status) is Phase.ENDED or replicate.reasons:
+            if run.horizon.update(status) is Phase.ENDED or record.void_reasons:
                 # Record the nodes that are down or disconnected from the source.
-                replicate.faulty = frozenset(range(self._node_count)) - correct_nodes
-                self._end_detector.record_end(replicate, now_ns)
+                record.faulty = frozenset(range(self._node_count)) - correct_nodes
+                self._end_detector.record_end(record, now_ns)
                 ended_runs.append(number)
         if ended_runs:
             self._session.stop(ended_runs)

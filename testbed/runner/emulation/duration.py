@@ -12,7 +12,7 @@ from math import ceil, inf, log, log1p
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan import saturation
 from testbed.experiment.plan.link_state import find_fixed_concurrency
-from testbed.experiment.plan.replicates import compute_concurrency, compute_spacing_s, warm_up_s
+from testbed.experiment.plan.run_records import compute_concurrency, compute_spacing_s, warm_up_s
 from testbed.experiment.programs import catalog
 from testbed.records import loads
 

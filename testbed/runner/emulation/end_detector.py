@@ -3,8 +3,6 @@
 Each agent reports whether it still has something to send, and the time of its latest message. A run
 is *quiet* if no agent has anything left to send, and every message in flight has had time to
 arrive.
-
-A `Replicate` is the record of one run.
 """
 
 from agents.runtime.activity import MIN_REPORT_INTERVAL_NS
@@ -12,7 +10,7 @@ from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.backend import has_rates
 from testbed.experiment import Cell
-from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.run_records import RunRecord
 from testbed.records.fidelity.health import MAX_LATE_SHARE
 from testbed.runner.run_tables import crossing_time_s
 
@@ -43,19 +41,19 @@ class EndDetector:
         self._last_queued_ns = 0
         """The last time at which a packet was seen in the queue of a link."""
 
-    def is_sending(self, replicate: Replicate, now_ns: int) -> bool:
+    def is_sending(self, record: RunRecord, now_ns: int) -> bool:
         """Returns whether the run's protocol stops by itself, and has not stopped yet."""
-        return replicate.start_command.until_quiet and not self._is_quiet(replicate, now_ns)
+        return record.start_command.until_quiet and not self._is_quiet(record, now_ns)
 
-    def record_end(self, replicate: Replicate, now_ns: int) -> None:
+    def record_end(self, record: RunRecord, now_ns: int) -> None:
         """Records the end of a run. Call it before the agents receive the command to stop."""
-        replicate.stop_ns = now_ns
-        if replicate.start_command.until_quiet and self._is_quiet(replicate, now_ns):
-            last_message_ns = self._session.activity(replicate.start_command.run).last_message_ns
-            replicate.note_quiet(last_message_ns)
+        record.stop_ns = now_ns
+        if record.start_command.until_quiet and self._is_quiet(record, now_ns):
+            last_message_ns = self._session.activity(record.start_command.run).last_message_ns
+            record.note_quiet(last_message_ns)
 
-    def _is_quiet(self, replicate: Replicate, now_ns: int) -> bool:
-        activity = self._session.activity(replicate.start_command.run)
+    def _is_quiet(self, record: RunRecord, now_ns: int) -> bool:
+        activity = self._session.activity(record.start_command.run)
         fault_state = self._fault_injector.state
         sending_nodes = activity.busy - fault_state.failed
         # A paused node may still resume, and react to the messages in its queue. `playback` is the
@@ -64,5 +62,5 @@ class EndDetector:
             return False
         if self._has_queues and self._session.shaping.held():  # packets are still queued
             self._last_queued_ns = now_ns
-        silent_since_ns = max(activity.reported_ns, self._last_queued_ns, replicate.start_ns)
+        silent_since_ns = max(activity.reported_ns, self._last_queued_ns, record.start_ns)
         return now_ns > silent_since_ns + self._required_silence_ns

@@ -14,7 +14,7 @@ from testbed.collector.reader import Collector
 from testbed.collector.snapshots import Load, Snapshot
 from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell
-from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.run_records import RunRecord
 from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.progress import Progress
 from testbed.records import load_series, loads
@@ -29,7 +29,7 @@ _PAUSE_FACTOR = 9
 """In real time, a reading is followed by a pause that is this many times as long. So many counters
 are read less often than once per round, and do not make the agents late."""
 
-type _Groups = Mapping[int | None, Sequence[Replicate]]
+type _Groups = Mapping[int | None, Sequence[RunRecord]]
 """The runs that are counted together, by their `Load.run`."""
 
 
@@ -42,14 +42,14 @@ class LoadMeter:
         self.collector = Collector(session, session.graph, session.graph.numbers)
         self.due_ns = math.inf
         """When `read_if_due` will next read the routers, on the agents' clock."""
-        self._series_run: Replicate | None = None
+        self._series_run: RunRecord | None = None
         """The run in whose rounds the routers are read; None if no time series is recorded."""
         self._pending: deque[Snapshot] = deque()
         """The readings during the current runs, which are summed only afterwards."""
         self._reading_cpu_ns = 0
         """The CPU time that the last of these readings took."""
 
-    def begin_time_series(self, run: Replicate) -> None:
+    def begin_time_series(self, run: RunRecord) -> None:
         """Schedules readings in the rounds of a run that has just started, if its cell needs the
         load over time. They also cover the runs that share the network with it."""
         if is_read_each_round(run.cell):
@@ -87,7 +87,7 @@ class LoadMeter:
             progress.report_core_packets(self.collector.read_core_total().core_packets)
 
     def add_program(
-        self, cell: Cell, snapshots: Sequence[Snapshot], runs: Sequence[Replicate] = ()
+        self, cell: Cell, snapshots: Sequence[Snapshot], runs: Sequence[RunRecord] = ()
     ) -> None:
         """Records an external program's packets between successive snapshots. Without `runs`, they
         are recorded as its idle traffic."""
@@ -99,7 +99,7 @@ class LoadMeter:
             self._clear_counters(runs)
 
     def add_totals(
-        self, runs: Sequence[Replicate], before: Snapshot, after: Snapshot, duration_ns: int = 0
+        self, runs: Sequence[RunRecord], before: Snapshot, after: Snapshot, duration_ns: int = 0
     ) -> None:
         """Records the packets that these runs sent between the snapshots `before` and `after`.
         Packet rates are computed over `duration_ns`, or over each run's own duration if that is
@@ -114,7 +114,7 @@ class LoadMeter:
         self._clear_counters(runs)
 
     def add_periods(
-        self, runs: Sequence[Replicate], snapshots: Sequence[Snapshot], complete: Sequence[int]
+        self, runs: Sequence[RunRecord], snapshots: Sequence[Snapshot], complete: Sequence[int]
     ) -> None:
         """Records the packets of saturated runs between successive snapshots. `complete` has the
         indices of the snapshots that cover all routers, and not only the core."""
@@ -125,7 +125,7 @@ class LoadMeter:
             self._tables.add_series(group[0], rows.make_series(readings, complete))
         self._clear_counters(runs)
 
-    def _group_runs(self, runs: Sequence[Replicate]) -> _Groups:
+    def _group_runs(self, runs: Sequence[RunRecord]) -> _Groups:
         if self.collector.counts_by_run:
             return {run.start_command.run: [run] for run in runs}
         return {None: runs}
@@ -146,7 +146,7 @@ class LoadMeter:
         return rows.sum_load(time_ns, load, with_routers=with_routers)
 
     def _add_series(
-        self, run: Replicate, before: Load, between: Sequence[load_series.Reading], after: Load
+        self, run: RunRecord, before: Load, between: Sequence[load_series.Reading], after: Load
     ) -> None:
         """Records the load over time, if its readings were scheduled."""
         if self._series_run is None:
@@ -162,13 +162,13 @@ class LoadMeter:
         first, last = self._sum_load(first_ns, before), self._sum_load(last_ns, after)
         self._tables.add_series(run, [first, *between, last])
 
-    def _clear_counters(self, runs: Sequence[Replicate]) -> None:
+    def _clear_counters(self, runs: Sequence[RunRecord]) -> None:
         """Frees the routers' counters for the next runs. Voids these runs if a router could not
         count them."""
         self._series_run, self.due_ns = None, math.inf
         errors = self.collector.clear()
         for run in runs:
-            run.reasons += map(VoidReason, errors[:1])
+            run.void_reasons += map(VoidReason, errors[:1])
 
 
 def count_program_packets(snapshot: Snapshot) -> list[int]:

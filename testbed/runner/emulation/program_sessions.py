@@ -4,9 +4,9 @@ A *session* is one running network with a process of the program on each host. A
 not start or cannot work voids only its own cells, and its logs are kept. If none of its output on a
 terminal matches the patterns in its description, it gets a second attempt with a pipe.
 
-The *description* is the program's TOML file. A `Replicate` is the record of one run. Its `reasons`
-say why the run is void. `tables.replicates` buffers the runs until a checkpoint writes them, and
-`checkpointed_tables` is empty until that first happens on the current network.
+The *description* is the program's TOML file. `tables.run_records` buffers the runs until a
+checkpoint writes them, and `checkpointed_tables` is empty until that first happens on the current
+network.
 """
 
 import warnings
@@ -172,7 +172,7 @@ class ProgramSessions:
     def _may_pipe_help(self, program: Program, source: str, error: SessionError) -> bool:
         """Returns whether a session has failed only because no output line matched, while the
         program had a terminal that its description does not ask for."""
-        has_failed_restart = self._tables.replicates and not isinstance(error, BrokenProgram)
+        has_failed_restart = self._tables.run_records and not isinstance(error, BrokenProgram)
         has_worked = has_failed_restart or self._tables.network.checkpointed_tables
         # A program that `speaks` a message protocol, such as Maelstrom's, needs no terminal.
         has_default_terminal = program.terminal is None and not program.speaks
@@ -181,7 +181,7 @@ class ProgramSessions:
 
     def _has_runs(self, network_id: int) -> bool:
         """Whether any run has taken place on a network."""
-        is_pending = any(each.network_id == network_id for each in self._tables.replicates)
+        is_pending = any(each.network_id == network_id for each in self._tables.run_records)
         return is_pending or bool(self._tables.network.checkpointed_tables)
 
     def _is_only_source_of_results(self, source: str) -> bool:
@@ -193,9 +193,9 @@ class ProgramSessions:
 
     def _have_all_runs_failed(self, network_id: int) -> bool:
         """Returns whether every buffered run of a network is void because of a node's error."""
-        runs = (each for each in self._tables.replicates if each.network_id == network_id)
+        runs = (each for each in self._tables.run_records if each.network_id == network_id)
         for run in runs:
-            if not any(reason.cause == void_reasons.FAILED for reason in run.reasons):
+            if not any(reason.cause == void_reasons.FAILED for reason in run.void_reasons):
                 return False
         return True
 
@@ -203,7 +203,7 @@ class ProgramSessions:
         """Discards the runs and the diagnosis of a failed session, including run 0, which
         measures the traffic that the program sends while idle."""
         tables = self._tables
-        tables.drop({0, *(each.start_command.run for each in tables.replicates)})
+        tables.drop({0, *(each.start_command.run for each in tables.run_records)})
         tables.pending.events.clear()
         tables.network = NetworkResults()
         self.findings = ProgramFindings(self.findings.is_impaired)
@@ -214,9 +214,9 @@ class ProgramSessions:
         for cell in cells:
             round_s = cell.run.planned_round_s
             for batch in batches(self._seed, tables.run_numbers, network_id, cell, round_s):
-                for replicate in batch.replicates:
-                    replicate.reasons.append(VoidReason(text, void_reasons.FAILED))
-                tables.replicates += batch.replicates
+                for record in batch.run_records:
+                    record.void_reasons.append(VoidReason(text, void_reasons.FAILED))
+                tables.run_records += batch.run_records
             self._progress.advance(expected_s(cell))
         tables.add_network(network_id, cells[0].graph())
         tables.pending.events.append(make_empty_events())

@@ -3,8 +3,8 @@
 A replay gets the packet losses and delays that were recorded in the emulated run. The built-in
 claim `twins`, which says that both engines agree, uses the result.
 
-A `Replicate` is the record of one run. Its `faulty` nodes were down or disconnected at the end. A
-host's *infection* is its first receipt of the multicast.
+A run's `faulty` nodes were down or disconnected at the end. A host's *infection* is its first
+receipt of the multicast.
 
 Replays do not serve as a control variate to reduce the number of emulated runs. They copy the
 kernel's losses, so a wrong loss ratio would go unnoticed. Differences from a replay are also rare
@@ -25,7 +25,7 @@ from testbed.analysis.queries.conditions import (
 )
 from testbed.claims.studies import twins
 from testbed.experiment import Cell
-from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.run_records import RunRecord
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.replay import Datagram, Recording, replay
 from testbed.simulator.events.unicast_paths import Network
@@ -50,21 +50,21 @@ long a run is observed."""
 
 
 def add_replay_columns(
-    runs: pd.DataFrame, replicates: Sequence[Replicate], events: pd.DataFrame
+    runs: pd.DataFrame, run_records: Sequence[RunRecord], events: pd.DataFrame
 ) -> pd.DataFrame:
     """Returns the table `runs` with two more columns: how each run compares with its replay
     (`replay`), and the replay's rounds to the last infection (`replay_rounds`)."""
-    replicate_by_run = {replicate.start_command.run: replicate for replicate in replicates}
+    record_by_run = {record.start_command.run: record for record in run_records}
     events_by_run = events.groupby("run")
     results = {}
     for _, numbers in runs[~runs["voided"]].groupby("cell")["run"]:
-        cell = replicate_by_run[numbers.iloc[0]].cell
+        cell = record_by_run[numbers.iloc[0]].cell
         network = Network(cell.graph())
         if not _is_replayable(cell, network):
             continue
         for run in numbers.head(MAX_REPLAYS_PER_CELL):
             results[run] = _compare_with_replay(
-                network, replicate_by_run[run], events_by_run.get_group(run)
+                network, record_by_run[run], events_by_run.get_group(run)
             )
     verdicts, rounds = zip(*(results.get(run, ("", nan)) for run in runs["run"]), strict=True)
     return runs.assign(replay=verdicts, replay_rounds=rounds)
@@ -87,18 +87,18 @@ def _is_replayable(cell: Cell, network: Network) -> bool:
 
 
 def _compare_with_replay(
-    network: Network, replicate: Replicate, events: pd.DataFrame
+    network: Network, record: RunRecord, events: pd.DataFrame
 ) -> tuple[str, float]:
     """Replays a run in the simulator. Returns "same", "late" (the infection times agree only with
     the hosts' recorded lateness) or "different", and the replay's rounds to the last infection."""
-    start_command, deliveries = replicate.start_command, events[events["event"] == "deliver"]
+    start_command, deliveries = record.start_command, events[events["event"] == "deliver"]
     emulated_times_ns = dict(zip(deliveries["host"], deliveries["time_ns"], strict=True))
     round_ns, last_ns = start_command.round_s * 1e9, max(emulated_times_ns.values())
-    is_complete = len(emulated_times_ns) + len(replicate.faulty) == network.nodes
+    is_complete = len(emulated_times_ns) + len(record.faulty) == network.nodes
     if not is_complete:  # compare until a round before the end, when all agents were still running
         last_ns = max(last_ns, int(events["time_ns"].max() - round_ns))
-    recording = _make_recording(events, sorted(replicate.faulty), last_ns)
-    until_ns = int(last_ns + replicate.cell.run.horizon_rounds * round_ns)
+    recording = _make_recording(events, sorted(record.faulty), last_ns)
+    until_ns = int(last_ns + record.cell.run.horizon_rounds * round_ns)
 
     def replay_infections(lateness: bool) -> dict[int, int]:
         simulation = Simulation(

@@ -11,10 +11,10 @@ In real time, the retry depends on the cell:
 - External programs set their own sending rate, so they are retried with fewer concurrent runs.
 - For streams with a fixed round length, only the late batches are repeated.
 
-A run is *late* if its agents fell behind their schedule. A `Replicate` is the record of one run.
-Its `reasons` say why it is void. A *stream* is a run with a series of multicasts, and a *batch* is
-a group of runs that start together. `progress.judged` reports how many runs have finished, and how
-many of them are void. `progress.expect` adds seconds to the progress bar's total.
+A run is *late* if its agents fell behind their schedule. A *stream* is a run with a series of
+multicasts, and a *batch* is a group of runs that start together. `progress.judged` reports how many
+runs have finished, and how many of them are void. `progress.expect` adds seconds to the progress
+bar's total.
 """
 
 from collections.abc import Iterator, Sequence
@@ -29,7 +29,7 @@ from testbed.emulator.hosts.skipping_fleet import DELIVERED_TOO_LATE
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan import saturation, virtual_time
 from testbed.experiment.plan.link_state import find_fixed_concurrency
-from testbed.experiment.plan.replicates import Replicate, compute_concurrency
+from testbed.experiment.plan.run_records import RunRecord, compute_concurrency
 from testbed.progress import Progress
 from testbed.records.fidelity import health
 from testbed.runner.emulation import ignored_limits
@@ -99,16 +99,16 @@ class Retries:
         # as `skip_failure`, is `DELIVERED_TOO_LATE` after such a datagram.
         assert session.virtual_time_fleet is not None
         for attempt in range(ATTEMPTS):
-            first_index = len(self._tables.replicates)
+            first_index = len(self._tables.run_records)
             session.virtual_time_fleet.failure = None
             self._workloads.run_whole_cell(cell)
             session.wait_until_idle()  # lets any delayed datagram arrive
-            replicates = self._tables.replicates[first_index:]
+            run_records = self._tables.run_records[first_index:]
             has_delayed_datagram = session.skip_failure == DELIVERED_TOO_LATE
             if has_delayed_datagram:
-                for replicate in replicates:
-                    replicate.reasons = [DELIVERED_TOO_LATE]
-            runs = {replicate.start_command.run for replicate in replicates}
+                for record in run_records:
+                    record.void_reasons = [DELIVERED_TOO_LATE]
+            runs = {record.start_command.run for record in run_records}
             events = self._tables.read_events(session.trace, self._network_id)
             if not has_delayed_datagram or attempt + 1 == ATTEMPTS:
                 break
@@ -117,9 +117,9 @@ class Retries:
         events = events[events["run"].isin(runs)]
         # Virtual time ignores the links' limits, so void the runs that came close to them.
         self._tables.pending.ignored_limits += ignored_limits.check_spare_capacity(
-            cell, replicates, events
+            cell, run_records, events
         )
-        table = self._tables.make_run_table(replicates, events, is_preliminary=True)
+        table = self._tables.make_run_table(run_records, events, is_preliminary=True)
         self._progress.judged(len(table), int(table["voided"].sum()))
 
     def _split_saturated_cell(self, cell: Cell) -> Iterator[Cell]:
@@ -167,14 +167,14 @@ class Retries:
             self._session.program is not None and estimate_runs_s(cell) > MAX_REPEATED_PROGRAM_S
         )
         for attempt in count():
-            first_index = len(self._tables.replicates)
+            first_index = len(self._tables.run_records)
             self._session.mark_losses()
             limited_cell, cpu_before_s = (
                 self._load_controller.limit_rate(cell),
                 self._session.read_cpu_time_s(),
             )
             self._workloads.run_whole_cell(limited_cell)
-            runs, _ = self._check_runs(self._tables.replicates[first_index:])
+            runs, _ = self._check_runs(self._tables.run_records[first_index:])
             if self._session.program is None:
                 self._load_controller.learn_from(runs)
                 self._load_controller.limit_cpu_utilization(
@@ -196,7 +196,7 @@ class Retries:
             self._session.mark_losses()
             self._workloads.run_streams(self._load_controller.limit_rate(cell), pending_batches)
             new_runs, _ = self._check_runs(
-                [replicate for batch in pending_batches for replicate in batch.replicates]
+                [record for batch in pending_batches for record in batch.run_records]
             )
             all_runs = pd.concat([kept_runs, new_runs], ignore_index=True)
             self._load_controller.learn_from(new_runs)
@@ -234,11 +234,11 @@ class Retries:
                 )
             self._session.mark_losses()
             round_s, cpu_before_s = (
-                batch.replicates[0].start_command.round_s,
+                batch.run_records[0].start_command.round_s,
                 self._session.read_cpu_time_s(),
             )
             self._workloads.run_multicasts(limited_cell, batch, round_s)
-            new_runs, events = self._check_runs(batch.replicates)
+            new_runs, events = self._check_runs(batch.run_records)
             all_runs = pd.concat([kept_runs, new_runs], ignore_index=True)
             if has_agents:
                 self._load_controller.learn_from(new_runs)
@@ -280,10 +280,8 @@ class Retries:
         )
         self._progress.expect(estimate_planned_s(self._experiment, cell) * len(runs) / total_runs)
 
-    def _check_runs(self, replicates: Sequence[Replicate]) -> tuple[pd.DataFrame, pd.DataFrame]:
+    def _check_runs(self, run_records: Sequence[RunRecord]) -> tuple[pd.DataFrame, pd.DataFrame]:
         """Returns a table of these runs in which the void ones are marked, and their events."""
         events = self._tables.read_events(self._session.trace, self._network_id)
-        events = events[
-            events["run"].isin([replicate.start_command.run for replicate in replicates])
-        ]
-        return self._tables.make_run_table(replicates, events, is_preliminary=True), events
+        events = events[events["run"].isin([record.start_command.run for record in run_records])]
+        return self._tables.make_run_table(run_records, events, is_preliminary=True), events

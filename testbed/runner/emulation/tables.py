@@ -1,8 +1,7 @@
 """Collects the results of emulated runs, with the events from the traces of their agents.
 
-A *checkpoint* is a file of finished runs, from which an interrupted command can resume. A
-`Replicate` is the record of one run. A *batch* is a group of runs whose packets are counted
-together.
+A *checkpoint* is a file of finished runs, from which an interrupted command can resume. A *batch*
+is a group of runs whose packets are counted together.
 """
 
 import itertools
@@ -16,7 +15,7 @@ import pandas as pd
 
 from testbed.analysis.queries import notes
 from testbed.experiment import Cell
-from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.run_records import RunRecord
 from testbed.experiment.programs.note_names import ONLY_DETECTS, UNREPORTED
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.events import read_events
@@ -73,8 +72,8 @@ class NetworkResults:
 class EmulationTables(RunTableBuffer):
     """Buffers emulated runs and their trace events until the next checkpoint.
 
-    The base class holds the results of any run: `replicates`, the routers' counts, and
-    the `checkpoints` on the disk. This class adds the results that only emulation has.
+    The base class holds the results of any run: `run_records`, the routers' counts, and the
+    `checkpoints` on the disk. This class adds the results that only emulation has.
     """
 
     def __init__(self, checkpoints: Checkpoints | None = None) -> None:
@@ -99,7 +98,7 @@ class EmulationTables(RunTableBuffer):
         """Reads, buffers and returns the events that agents have written since the last call.
         `trace` is the folder of their trace files."""
         buffered_rows = [
-            replicate.row() for replicate in self.replicates if replicate.network_id == network_id
+            record.row() for record in self.run_records if record.network_id == network_id
         ]
         checkpointed_runs = (tables["runs"] for tables in self.network.checkpointed_tables.values())
         runs = pd.concat([*checkpointed_runs, pd.DataFrame(buffered_rows)])
@@ -110,11 +109,15 @@ class EmulationTables(RunTableBuffer):
         return events
 
     def make_run_table(
-        self, replicates: Sequence[Replicate], events: pd.DataFrame, *, is_preliminary: bool = False
+        self,
+        run_records: Sequence[RunRecord],
+        events: pd.DataFrame,
+        *,
+        is_preliminary: bool = False,
     ) -> pd.DataFrame:
         """Calls `void_checks.make_run_table` with the effects of the buffered runs' faults."""
         return void_checks.make_run_table(
-            replicates,
+            run_records,
             events,
             fault_windows=self.pending.fault_windows,
             unplugged_nodes=self.pending.unplugged_nodes,

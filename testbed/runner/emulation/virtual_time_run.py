@@ -3,11 +3,10 @@
 The clock advances only on command, and skips idle time. Each decision is taken at the same instant
 as in `testbed.runner.simulation.workloads`, so that emulation and simulation give the same records.
 
-A `Replicate` is the record of one run. Its `reasons` say why the run is void. A run's `Horizon`
-decides when it ends: the multicast is first `SPREADING`, and then the run is `LINGERING` for a few
-rounds after the last delivery. A run is *quiet* if no datagram is in flight, and no node will send
-one. It waits for that if `start_command.until_quiet` is set. The fault injector's `playback` tracks
-which of the planned faults and recoveries are still to come.
+A run's `Horizon` decides when it ends: the multicast is first `SPREADING`, and then the run is
+`LINGERING` for a few rounds after the last delivery. A run is *quiet* if no datagram is in flight,
+and no node will send one. It waits for that if `start_command.until_quiet` is set. The fault
+injector's `playback` tracks which of the planned faults and recoveries are still to come.
 """
 
 from math import inf
@@ -17,7 +16,7 @@ from testbed.emulator.hosts.session import Session
 from testbed.emulator.hosts.skip_command import Skip
 from testbed.experiment.plan.batches import Batch
 from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus
-from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.run_records import RunRecord
 from testbed.experiment.probes import protocol_traits
 from testbed.progress import Progress
 from testbed.runner.emulation.load_meter import LoadMeter
@@ -31,7 +30,7 @@ class VirtualTimeRun:
         self,
         session: Session,
         batch: Batch,
-        replicate: Replicate,
+        record: RunRecord,
         fault_injector: FaultInjector,
         meter: LoadMeter,
         progress: Progress,
@@ -39,14 +38,14 @@ class VirtualTimeRun:
         # `virtual_time_fleet` controls the one process that runs all agents and keeps their clock.
         assert session.virtual_time_fleet is not None
         self._session, self._clock = session, session.virtual_time_fleet
-        self._replicate = replicate
+        self._record = record
         self._fault_injector = fault_injector
         self._meter = meter
         self._progress = progress
-        self._source = batch.source(replicate)
-        self._is_stream = replicate.cell.run.kind == "stream"
+        self._source = batch.source(record)
+        self._is_stream = record.cell.run.kind == "stream"
         self._forgets_on_restart = not self._is_stream and protocol_traits.forgets_on_restart(
-            replicate.cell
+            record.cell
         )
         self._faults_await_infections = any(
             step.infected is not None for step in batch.timeline.steps
@@ -60,34 +59,34 @@ class VirtualTimeRun:
 
     def run_to_end(self) -> None:
         """Advances the clock until the run is over, and stops the run."""
-        replicate, horizon = self._replicate, Horizon.for_run(self._replicate)
-        self._meter.begin_time_series(replicate)
+        record, horizon = self._record, Horizon.for_run(self._record)
+        self._meter.begin_time_series(record)
         is_complete = False
         while horizon.phase in (Phase.SPREADING, Phase.LINGERING):
             if is_complete:
                 self._advance_clock(horizon.next_ns)
             else:
                 is_complete = self._advance_until_complete(horizon.next_ns)
-            if replicate.reasons:
+            if record.void_reasons:
                 break
             done_nodes, faults = self._count_done_nodes(), self._fault_injector.state
             horizon.update(
                 RunStatus(self._clock.now_ns, done_nodes, is_complete, faults, self._is_sending)
             )
-        if replicate.start_command.until_quiet and self._advance_clock(horizon.next_ns, "quiet"):
-            replicate.note_quiet(self._clock.last_message_ns)
-        replicate.stop_ns = self._clock.now_ns
+        if record.start_command.until_quiet and self._advance_clock(horizon.next_ns, "quiet"):
+            record.note_quiet(self._clock.last_message_ns)
+        record.stop_ns = self._clock.now_ns
         # Record the failed nodes. For a single multicast, these are all but the *correct* nodes,
         # which are up and connected to the source.
-        replicate.faulty = self._fault_injector.faulty
+        record.faulty = self._fault_injector.faulty
         if not self._is_stream:
             correct = self._fault_injector.state.correct(self._source)
-            replicate.faulty = frozenset(range(replicate.cell.nodes)) - correct
-        self._session.stop([replicate.start_command.run])
+            record.faulty = frozenset(range(record.cell.nodes)) - correct
+        self._session.stop([record.start_command.run])
 
     def warm_up(self) -> None:
         """Advances the clock to just before the first multicast of a stream."""
-        self._advance_clock(self._replicate.start_ns - 1)
+        self._advance_clock(self._record.start_ns - 1)
 
     def _advance_until_complete(self, until_ns: int) -> bool:
         """Advances the clock until the run is complete, at most to `until_ns`. Returns whether it
@@ -101,7 +100,7 @@ class VirtualTimeRun:
 
     def _is_sending(self) -> bool:
         """Returns whether the protocol stops by itself, and has not stopped yet."""
-        if not self._replicate.start_command.until_quiet:
+        if not self._record.start_command.until_quiet:
             return False
         return not self._advance_clock(self._clock.now_ns, "quiet")
 
@@ -111,7 +110,7 @@ class VirtualTimeRun:
         clock of a void run does not advance."""
         self._collect_reports()
         is_after_reading = False
-        while not self._replicate.reasons:
+        while not self._record.void_reasons:
             due_ns = min(self._find_next_fault_ns(), self._meter.due_ns)
             awaited = self._find_awaited_nodes(goal)
             # `before` stops ahead of the events at the target time, so that the fault or reading
@@ -128,7 +127,7 @@ class VirtualTimeRun:
             )
             self._session.skip_to(skip, self._collect_reports)
             self._collect_reports()
-            if self._replicate.reasons:
+            if self._record.void_reasons:
                 break
             if self._clock.reached and self._find_awaited_nodes(goal) is not None:
                 return True
@@ -146,7 +145,7 @@ class VirtualTimeRun:
         next_s = self._fault_injector.next_s
         if next_s == inf:
             return inf
-        return max(self._clock.now_ns, self._replicate.start_ns + round(next_s * 1e9))
+        return max(self._clock.now_ns, self._record.start_ns + round(next_s * 1e9))
 
     def _inject_due_faults(self) -> None:
         self._fault_injector.advance()
@@ -162,9 +161,7 @@ class VirtualTimeRun:
             return set()
         if self._is_stream:
             return (
-                set(range(self._replicate.cell.nodes))
-                - self._done_nodes
-                - self._find_exempt_nodes()
+                set(range(self._record.cell.nodes)) - self._done_nodes - self._find_exempt_nodes()
             )
         if self._fault_injector.playback.has_pending_recovery:
             return None
@@ -174,7 +171,7 @@ class VirtualTimeRun:
         """Returns the failed nodes for which a stream does not wait."""
         if (
             self._fault_injector.playback.has_pending_recovery
-            or not self._replicate.start_command.messages
+            or not self._record.start_command.messages
         ):
             return frozenset()
         return self._fault_injector.faulty
@@ -187,21 +184,21 @@ class VirtualTimeRun:
     def _collect_reports(self) -> None:
         """Records the nodes that have received the multicast or finished the stream, and the
         failures of agents. Updates the progress display."""
-        session, replicate = self._session, self._replicate
+        session, record = self._session, self._record
         infected, settled = session.infections(0), session.take_settled_nodes(0)
         reports = settled if self._is_stream else infected
-        nodes = {node for run, node in reports if run == replicate.start_command.run}
+        nodes = {node for run, node in reports if run == record.start_command.run}
         if nodes:
             self._done_nodes |= nodes
             self._ever_done_nodes |= nodes
-            node_count, seconds = replicate.cell.nodes, self._fault_injector.seconds()
+            node_count, seconds = record.cell.nodes, self._fault_injector.seconds()
             # Some faults are triggered when a given fraction of the nodes has the multicast.
             self._fault_injector.playback.reached(len(self._ever_done_nodes) / node_count, seconds)
-            rounds = seconds / replicate.start_command.round_s
+            rounds = seconds / record.start_command.round_s
             self._progress.reached(
-                replicate.start_command.run, len(self._done_nodes), node_count, rounds
+                record.start_command.run, len(self._done_nodes), node_count, rounds
             )
         self._meter.show_core_load(self._progress)
-        replicate.reasons += session.deaths()
-        if session.skip_failure and not replicate.reasons:
-            replicate.reasons.append(session.skip_failure)
+        record.void_reasons += session.deaths()
+        if session.skip_failure and not record.void_reasons:
+            record.void_reasons.append(session.skip_failure)

@@ -2,9 +2,7 @@
 
 In a *dissemination*, a number of multicasts spread at the same time, until each has reached every
 node or its time limit. In a *saturated* cell, every node gossips several multicasts in each round.
-In a *stream*, sources send many multicasts. A `Replicate` is the record of one run. Its `reasons`
-say why the run is void, such as the crashed agents that `Session.deaths` reports. A *horizon* is a
-run's time limit.
+In a *stream*, sources send many multicasts. A *horizon* is a run's time limit.
 
 The packet counters of all routers are read before and after a group of disseminations or streams.
 In streams and under timed faults, they are also read in each round, but in a large network only at
@@ -29,7 +27,7 @@ from testbed.experiment.plan import saturation
 from testbed.experiment.plan.batches import Batch, batches, make_saturated_batch
 from testbed.experiment.plan.horizon import DoublingLimit, Horizon, Phase, RunStatus
 from testbed.experiment.plan.link_state import find_fixed_concurrency
-from testbed.experiment.plan.replicates import Replicate, compute_concurrency, replicates
+from testbed.experiment.plan.run_records import RunRecord, compute_concurrency, plan_runs
 from testbed.experiment.plan.virtual_time import uses_skip_clock
 from testbed.experiment.programs import catalog
 from testbed.experiment.programs.catalog import DEFAULT_PERIOD_S
@@ -120,36 +118,36 @@ class Workloads:
         )
         for batch in self.make_batches(cell, round_s):
             can_share_faults = (
-                batch.timeline.is_static and not batch.replicates[0].start_command.warm_up_s
+                batch.timeline.is_static and not batch.run_records[0].start_command.warm_up_s
             )
             group_size = max(1, max_countable_runs) if can_share_faults else 1
-            for first in range(0, len(batch.replicates), group_size):
+            for first in range(0, len(batch.run_records), group_size):
                 self._run_virtual_time_group(
-                    replace(batch, replicates=batch.replicates[first : first + group_size])
+                    replace(batch, run_records=batch.run_records[first : first + group_size])
                 )
 
     def _run_virtual_time_group(self, batch: Batch) -> None:
         """Runs a group of runs with `clock = "skip"`. They share one injection of faults, and one
         pair of counter readings."""
-        cell, round_s = batch.replicates[0].cell, batch.replicates[0].start_command.round_s
+        cell, round_s = batch.run_records[0].cell, batch.run_records[0].start_command.round_s
         fault_injector = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
         first_reading = self._collector.read()
         fault_injector.begin()
-        for replicate in batch.replicates:
-            self._start_runs([replicate])
-            fault_injector.start_ns = replicate.start_ns
+        for record in batch.run_records:
+            self._start_runs([record])
+            fault_injector.start_ns = record.start_ns
             run = VirtualTimeRun(
-                self._session, batch, replicate, fault_injector, self._meter, self._progress
+                self._session, batch, record, fault_injector, self._meter, self._progress
             )
-            if replicate.start_command.warm_up_s:
+            if record.start_command.warm_up_s:
                 run.warm_up()
                 first_reading = self._collector.read()
             run.run_to_end()
             self._progress.advance(estimate_planned_s(self._experiment, cell) / cell.run.repeats)
-        fault_injector.start_ns = batch.replicates[0].start_ns
+        fault_injector.start_ns = batch.run_records[0].start_ns
         fault_injector.end()
         self._record_faults(cell, batch, fault_injector)
-        self._meter.add_totals(batch.replicates, first_reading, self._collector.read())
+        self._meter.add_totals(batch.run_records, first_reading, self._collector.read())
 
     def _run_multicast_batches(self, cell: Cell) -> None:
         """Runs all multicasts of a cell, batch by batch."""
@@ -168,7 +166,7 @@ class Workloads:
         if self._session.program:
             self._run_program_batch(cell, batch, round_s)
             return
-        group_size = len(batch.replicates)
+        group_size = len(batch.run_records)
         if has_rates(self._session.graph) and (concurrency := find_fixed_concurrency(cell)):
             group_size = concurrency
         elif counters := self._session.run_counters:
@@ -176,8 +174,8 @@ class Workloads:
             group_size = max(
                 counters.compute_max_runs(message_types), compute_concurrency(cell, round_s)
             )
-        for first in range(0, len(batch.replicates), group_size):
-            group = replace(batch, replicates=batch.replicates[first : first + group_size])
+        for first in range(0, len(batch.run_records), group_size):
+            group = replace(batch, run_records=batch.run_records[first : first + group_size])
             self._run_multicast_group(cell, group, round_s)
 
     def _run_multicast_group(self, cell: Cell, batch: Batch, round_s: float) -> None:
@@ -194,20 +192,20 @@ class Workloads:
         dissemination.fault_injector.end()
         final_reading = self._read_if_rate_limited(cell)
         self._record_faults(cell, batch, dissemination.fault_injector)
-        self._void_if_links_late(batch.replicates)
+        self._void_if_links_late(batch.run_records)
         self._session.wait_until_idle()
         self._meter.add_totals(
-            batch.replicates, first_reading, final_reading or self._collector.read()
+            batch.run_records, first_reading, final_reading or self._collector.read()
         )
 
     def _run_program_batch(self, cell: Cell, batch: Batch, round_s: float) -> None:
         """Runs an external program's batch in groups, each after a new start of the program."""
-        run_count, starts = len(batch.replicates), count_program_starts(self._experiment, cell)
+        run_count, starts = len(batch.run_records), count_program_starts(self._experiment, cell)
         group_count = min(run_count, math.ceil(starts * run_count / cell.run.repeats))
         for first, last in pairwise(
             run_count * index // group_count for index in range(group_count + 1)
         ):
-            group = replace(batch, replicates=batch.replicates[first:last])
+            group = replace(batch, run_records=batch.run_records[first:last])
             self._measure_program_group(cell, group, round_s)
 
     def _measure_program_group(self, cell: Cell, batch: Batch, round_s: float) -> None:
@@ -217,7 +215,7 @@ class Workloads:
         idle_traffic = self._idle_traffic
         assert idle_traffic is not None
         planned_run_s = estimate_planned_s(self._experiment, cell) / cell.run.repeats
-        group = batch.replicates
+        group = batch.run_records
         dissemination = Dissemination(
             self._session, batch, cell, round_s, self._meter, self._progress
         )
@@ -239,11 +237,11 @@ class Workloads:
             is_fault_free=not (cell.faults or any(cell.losses())),
         )
         deaths = self._session.deaths()
-        for replicate in group:
+        for record in group:
             # `until_idle` records that counting continued past the run's end. `quiet_ns` is when
             # the program stopped sending, or -1 if its traffic never returned to the idle rate.
-            replicate.until_idle, replicate.quiet_ns = True, replicate.stop_ns if is_idle else -1
-            replicate.reasons += deaths
+            record.until_idle, record.quiet_ns = True, record.stop_ns if is_idle else -1
+            record.void_reasons += deaths
         dissemination.fault_injector.end(revives=False)
         self._record_faults(cell, batch, dissemination.fault_injector)
         self._void_if_links_late(group)
@@ -259,8 +257,8 @@ class Workloads:
         if self._program_starts:
             self._session.restart_all()
         self._program_starts += 1
-        for replicate in batch.replicates:
-            replicate.program_start = self._program_starts
+        for record in batch.run_records:
+            record.program_start = self._program_starts
         self._session.wait_until(time.monotonic() + program.settle_s)
         if not cell.run.messages:
             return
@@ -272,7 +270,7 @@ class Workloads:
         else:
             # Otherwise each first multicast would have the same phase relative to the program's
             # timers.
-            offset_steps = Random(batch.replicates[0].start_command.seed).random()
+            offset_steps = Random(batch.run_records[0].start_command.seed).random()
             self._idle_traffic.measure(time.monotonic_ns(), offset_steps)
         meter.add_program(cell, self._idle_traffic.readings)
 
@@ -297,24 +295,24 @@ class Workloads:
             cell, concurrent_runs, in_real_time=not uses_skip_clock(cell), round_s=round_s
         )
         for first in range(0, total_runs, concurrent_runs):
-            group = self._make_replicates(cell, min(concurrent_runs, total_runs - first), round_s)
+            group = self._plan_runs(cell, min(concurrent_runs, total_runs - first), round_s)
             self._run_saturated_group([*group], total_runs, periods)
 
     def _run_saturated_group(
-        self, replicates: list[Replicate], total_runs: int, periods: int
+        self, run_records: list[RunRecord], total_runs: int, periods: int
     ) -> None:
         """Runs these saturated runs together, and counts their packets for `periods` rounds.
         `total_runs` is the number of runs in their cell."""
-        cell, round_s = replicates[0].cell, replicates[0].start_command.round_s
-        planned_group_s = estimate_planned_s(self._experiment, cell) * len(replicates) / total_runs
+        cell, round_s = run_records[0].cell, run_records[0].start_command.round_s
+        planned_group_s = estimate_planned_s(self._experiment, cell) * len(run_records) / total_runs
         self._session.wait_until_idle()  # earlier runs must leave no queued packets
         # Draw new random states for burst loss and correlated jitter, so that runs are independent.
         self._session.shaping.redraw_states()
-        batch = make_saturated_batch(cell, replicates)
+        batch = make_saturated_batch(cell, run_records)
         fault_injector = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
         fault_injector.begin()
-        self._start_runs(replicates)
-        fault_injector.start_ns = replicates[0].start_ns
+        self._start_runs(run_records)
+        fault_injector.start_ns = run_records[0].start_ns
         snapshots = []
         min_periods_apart = 1
         if not uses_skip_clock(cell):
@@ -327,26 +325,26 @@ class Workloads:
         core_periods = loads.core_reading_periods(cell, all_router_periods)
         for period in range(periods + 1):
             offset_ns = round((cell.run.warmup_rounds + period) * round_s * 1e9)
-            self._advance_clock(replicates, replicates[0].start_ns + offset_ns)
+            self._advance_clock(run_records, run_records[0].start_ns + offset_ns)
             if period in core_periods:
                 snapshots.append(self._collector.read(all_routers=period in all_router_periods))
             self._meter.show_core_load(self._progress)
             if period:
                 self._progress.advance(planned_group_s / periods)
         deaths = self._session.deaths()
-        self._session.stop([replicate.start_command.run for replicate in replicates])
-        for replicate in replicates:
-            replicate.stop_ns = self._session.now_ns()
-            replicate.reasons += deaths
+        self._session.stop([record.start_command.run for record in run_records])
+        for record in run_records:
+            record.stop_ns = self._session.now_ns()
+            record.void_reasons += deaths
         if cell.faults:
             fault_injector.end()
             self._record_faults(cell, batch, fault_injector)
-        self._void_if_links_late(replicates)
+        self._void_if_links_late(run_records)
         self._meter.add_periods(
-            replicates, snapshots, [*map(core_periods.index, all_router_periods)]
+            run_records, snapshots, [*map(core_periods.index, all_router_periods)]
         )
 
-    def _advance_clock(self, replicates: Sequence[Replicate], until_ns: int) -> None:
+    def _advance_clock(self, run_records: Sequence[RunRecord], until_ns: int) -> None:
         """Waits until the agents' clock reaches `until_ns`. With `clock = "skip"`, the failure of
         an agent voids and ends all runs. Otherwise the agent might fail again at the same virtual
         instant, and the clock would never advance."""
@@ -357,10 +355,10 @@ class Workloads:
         while True:
             session.skip(until_ns)
             failures = session.deaths() or [*filter(None, [session.skip_failure])]
-            if failures and not replicates[0].reasons:
-                session.stop([replicate.start_command.run for replicate in replicates])
-                for replicate in replicates:
-                    replicate.reasons += failures
+            if failures and not run_records[0].void_reasons:
+                session.stop([record.start_command.run for record in run_records])
+                for record in run_records:
+                    record.void_reasons += failures
             if session.now_ns() >= until_ns:
                 return
 
@@ -375,7 +373,7 @@ class Workloads:
         program = self._session.program
         for batch in planned_batches:
             self._prepare_programs(cell, batch)
-            group = batch.replicates
+            group = batch.run_records
             # A fault may be injected late by a tenth of this time. An external program's rounds are
             # not synchronized with the faults, but its multicasts are. So use the interval between
             # multicasts if that is longer than a round.
@@ -412,14 +410,14 @@ class Workloads:
             )
 
     def _wait_for_streams(
-        self, group: Sequence[Replicate], round_s: float, fault_injector: FaultInjector
+        self, group: Sequence[RunRecord], round_s: float, fault_injector: FaultInjector
     ) -> None:
         """Injects the faults of running streams, waits until each stream is over, and stops it.
 
         A node has *settled* when it has delivered every multicast of the stream, or declared it
         lost. A stream is complete when every node has settled or failed permanently.
         """
-        active_runs = {replicate.start_command.run: replicate for replicate in group}
+        active_runs = {record.start_command.run: record for record in group}
         horizons = {number: Horizon.for_run(stream) for number, stream in active_runs.items()}
         end_detector = EndDetector(self._session, group[0].cell, round_s, fault_injector)
         self._meter.begin_time_series(group[0])
@@ -453,26 +451,24 @@ class Workloads:
                 if fault_injector.playback.has_pending_recovery
                 else fault_injector.faulty
             )
-            for number, replicate in list(active_runs.items()):
-                done_nodes = len(replicate.settled | failed_nodes)
-                is_complete = done_nodes == replicate.cell.nodes
-                is_sending = partial(end_detector.is_sending, replicate, now_ns)
+            for number, record in list(active_runs.items()):
+                done_nodes = len(record.settled | failed_nodes)
+                is_complete = done_nodes == record.cell.nodes
+                is_sending = partial(end_detector.is_sending, record, now_ns)
                 status = RunStatus(
                     now_ns, done_nodes, is_complete, fault_injector.state, is_sending
                 )
-                replicate.reasons += deaths
-                if horizons[number].update(status) is Phase.ENDED or replicate.reasons:
-                    end_detector.record_end(replicate, now_ns)
+                record.void_reasons += deaths
+                if horizons[number].update(status) is Phase.ENDED or record.void_reasons:
+                    end_detector.record_end(record, now_ns)
                     self._session.stop([number])
-                    replicate.faulty = fault_injector.faulty
+                    record.faulty = fault_injector.faulty
                     del active_runs[number], horizons[number]
 
-    def _make_replicates(self, cell: Cell, count: int, round_s: float) -> Iterator[Replicate]:
+    def _plan_runs(self, cell: Cell, count: int, round_s: float) -> Iterator[RunRecord]:
         """Makes the records of `count` further runs of a cell."""
-        earlier_runs = sum(
-            replicate.cell.index == cell.index for replicate in self._tables.replicates
-        )
-        return replicates(
+        earlier_runs = sum(record.cell.index == cell.index for record in self._tables.run_records)
+        return plan_runs(
             self._seed,
             self._tables.run_numbers,
             self._network_id,
@@ -482,12 +478,12 @@ class Workloads:
             first=earlier_runs,
         )
 
-    def _start_runs(self, replicates: Sequence[Replicate]) -> None:
+    def _start_runs(self, run_records: Sequence[RunRecord]) -> None:
         """Starts runs on all agents, and adds their records to the tables."""
-        start_ns = self._session.start([replicate.start_command for replicate in replicates])
-        for replicate in replicates:
-            replicate.start_ns = start_ns + replicate.start_command.first_multicast_ns
-        self._tables.replicates += replicates
+        start_ns = self._session.start([record.start_command for record in run_records])
+        for record in run_records:
+            record.start_ns = start_ns + record.start_command.first_multicast_ns
+        self._tables.run_records += run_records
 
     def _record_faults(self, cell: Cell, batch: Batch, fault_injector: FaultInjector) -> None:
         """Records the faults that were injected, and the time intervals in which they delayed
@@ -503,18 +499,18 @@ class Workloads:
                 {**batch.facts(), "played": fault_injector.executed_steps}
             )
             if fault_injector.lateness_error:
-                for replicate in batch.replicates:
-                    replicate.reasons.append(fault_injector.lateness_error)
+                for record in batch.run_records:
+                    record.void_reasons.append(fault_injector.lateness_error)
 
-    def _void_if_links_late(self, replicates: Sequence[Replicate]) -> None:
+    def _void_if_links_late(self, run_records: Sequence[RunRecord]) -> None:
         """Voids these runs if the emulated links released packets too long after their configured
         delay. The lateness covers all packets since the last call, so call this before other runs
         start."""
         late_s = self._session.shaping.late_ms() / 1e3
         if self._session.program is None:
-            self._load_controller.record_link_lateness(late_s / replicates[0].start_command.round_s)
-        for replicate in replicates:
-            if reason := health.describe_if_late(
-                "packets", late_s, replicate.start_command.round_s
-            ):
-                replicate.reasons.append(reason)
+            self._load_controller.record_link_lateness(
+                late_s / run_records[0].start_command.round_s
+            )
+        for record in run_records:
+            if reason := health.describe_if_late("packets", late_s, record.start_command.round_s):
+                record.void_reasons.append(reason)

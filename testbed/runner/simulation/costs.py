@@ -6,7 +6,7 @@ from agents import large_messages
 from testbed import control_groups
 from testbed.experiment import Cell
 from testbed.experiment.plan import saturation
-from testbed.experiment.plan.replicates import compute_concurrency, warm_up_s
+from testbed.experiment.plan.run_records import compute_concurrency, warm_up_s
 from testbed.simulator.events.queues import TRAINS, keeps_trains
 from testbed.simulator.memory_limit import check_memory, check_setting
 

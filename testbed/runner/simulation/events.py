@@ -20,7 +20,7 @@ from testbed.analysis import metrics
 from testbed.child_process import NoAnswer
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan.batches import Batch, batches, make_saturated_batch
-from testbed.experiment.plan.replicates import Replicate, replicates
+from testbed.experiment.plan.run_records import RunRecord, plan_runs
 from testbed.experiment.programs import catalog
 from testbed.progress import Progress
 from testbed.records import loads
@@ -156,16 +156,16 @@ class EventSimulation(Workloads):
 
     def _plan_batches(
         self, network_id: int, cell: Cell
-    ) -> Iterator[list[tuple[Replicate, Batch | None]]]:
+    ) -> Iterator[list[tuple[RunRecord, Batch | None]]]:
         """Yields the runs of a cell, batch by batch. Streams and saturated runs share a batch if
         they share their faults."""
         known, round_s = (self.seed, self._runs, network_id, cell), cell.run.planned_round_s
         if cell.run.kind == "saturated":
-            batch = make_saturated_batch(cell, [*replicates(*known, count_runs(cell), round_s)])
-            yield [(run, batch) for run in batch.replicates]
+            batch = make_saturated_batch(cell, [*plan_runs(*known, count_runs(cell), round_s)])
+            yield [(run, batch) for run in batch.run_records]
         elif cell.run.kind == "stream":
             for batch in batches(*known, round_s, simulated=True):
-                yield [(run, batch) for run in batch.replicates]
+                yield [(run, batch) for run in batch.run_records]
         else:
             fitting = int(BATCH_EVENTS * cell.run.repeats / max(1, expected_events(cell)))
             size = max(1, min(cell.run.repeats // loads.MEASUREMENTS, fitting))
@@ -191,7 +191,7 @@ class EventSimulation(Workloads):
                 break
         tables = self._make_thin_tables(network) if self.thin else self._make_tables()
         finished = [cell] if done[-1].ends_cell else []
-        facts = self._take_metadata(self.replicates[-1].start_command.run, finished)
+        facts = self._take_metadata(self.run_records[-1].start_command.run, finished)
         self._records, self._at = [], []
         return len(done), _Part(tables, facts, title, sum(batch.expected_s for batch in done))
 
@@ -227,7 +227,7 @@ class EventSimulation(Workloads):
 
     def _make_thin_tables(self, network: Network) -> dict[str, pd.DataFrame]:
         """Returns the tables of the latest runs, with their metrics in place of their events."""
-        last, tables = self.replicates[-1], self._make_tables()
+        last, tables = self.run_records[-1], self._make_tables()
         hosts = make_host_table(network.graph).assign(boot=last.network_id)
         known = {"experiment": {"cells": [asdict(last.cell)]}, "timelines": self.timelines}
         known |= manifest_entries.describe_message_types(self.experiment)
@@ -236,20 +236,20 @@ class EventSimulation(Workloads):
         del tables["events"], tables["deliveries"]
         return tables | {"runs": metrics.per_run(whole)}
 
-    def _plan_runs(self, network_id: int, cell: Cell) -> Iterator[tuple[Replicate, Batch | None]]:
+    def _plan_runs(self, network_id: int, cell: Cell) -> Iterator[tuple[RunRecord, Batch | None]]:
         """Yields each run of a cell with the batch whose faults it shares, or with None without
         faults."""
         known, round_s = (self.seed, self._runs, network_id, cell), cell.run.planned_round_s
         if cell.faults:
             drawn = batches(*known, round_s, simulated=True)
-            return ((run, batch) for batch in drawn for run in batch.replicates)
-        return ((run, None) for run in replicates(*known, cell.run.repeats, round_s))
+            return ((run, batch) for batch in drawn for run in batch.run_records)
+        return ((run, None) for run in plan_runs(*known, cell.run.repeats, round_s))
 
     def _make_tables(self) -> dict[str, pd.DataFrame]:
-        start_ns = pd.Series({each.start_command.run: each.start_ns for each in self.replicates})
+        start_ns = pd.Series({each.start_command.run: each.start_ns for each in self.run_records})
         records = concatenate_records(self._records)
         events = make_events(records, np.concatenate(self._at), start_ns)
-        runs = void_checks.make_run_table(self.replicates, events, is_simulated=True)
+        runs = void_checks.make_run_table(self.run_records, events, is_simulated=True)
         found = {
             **self.shared_tables(runs),
             "runs": runs,

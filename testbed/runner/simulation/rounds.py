@@ -23,7 +23,7 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import outcomes
 from testbed.errors import UsageError
 from testbed.experiment import Cell, Experiment, engine_support
-from testbed.experiment.plan.replicates import make_cell_columns
+from testbed.experiment.plan.run_records import make_cell_columns
 from testbed.experiment.settings import MOST_PAYLOAD
 from testbed.progress import Progress
 from testbed.records.fidelity import health

@@ -20,7 +20,7 @@ from testbed.experiment import Cell
 from testbed.experiment.plan import virtual_time
 from testbed.experiment.plan.batches import Batch
 from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus
-from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.run_records import RunRecord
 from testbed.experiment.plan.void_reasons import FAILED, VoidReason
 from testbed.experiment.probes import protocol_traits
 from testbed.progress import Progress
@@ -50,7 +50,7 @@ class PlannedBatch:
     number: int
     """The number of its first run in the table `batches`, where each run is a batch."""
     cell: Cell
-    runs: Sequence[tuple[Replicate, Batch | None]]
+    runs: Sequence[tuple[RunRecord, Batch | None]]
     expected_s: float
     new_network: bool
     ends_cell: bool
@@ -88,15 +88,15 @@ class Workloads(RunTableBuffer):
         by_kind = {"saturated": self._run_saturated, "stream": self._run_streams}
         by_kind.get(batch.cell.run.kind, self._run_disseminations)(network, batch)
 
-    def _start_simulation(self, network: Network, replicate: Replicate) -> Simulation:
-        start_command = replicate.start_command
+    def _start_simulation(self, network: Network, record: RunRecord) -> Simulation:
+        start_command = record.start_command
         arguments = start_command._arguments(_PARAMETERS)
         arguments["sources"] = start_command.sources if start_command.messages else []
         arguments["clock"] = self._clock
         plugin = registry.load(start_command.protocol)
         return Simulation(network, plugin, record=Recorder(start_command.run), **arguments)
 
-    def _attach_meter(self, simulation: Simulation, run: Replicate) -> None:
+    def _attach_meter(self, simulation: Simulation, run: RunRecord) -> None:
         if self._reads_each_round:
             find_next_ns = partial(
                 load_series.find_next_reading_ns, round_s=run.start_command.round_s
@@ -108,28 +108,26 @@ class Workloads(RunTableBuffer):
             traffic = simulation.paths.traffic
             simulation.meter = Meter(traffic, run.start_ns, find_next_ns, sum_amounts)
 
-    def _finish_run(
-        self, replicate: Replicate, simulation: Simulation, quiet: bool = False
-    ) -> None:
+    def _finish_run(self, record: RunRecord, simulation: Simulation, quiet: bool = False) -> None:
         simulation.stop()
-        replicate.stop_ns = simulation.now_ns
-        replicate.reasons += [VoidReason(text, FAILED) for text in simulation.failures]
+        record.stop_ns = simulation.now_ns
+        record.void_reasons += [VoidReason(text, FAILED) for text in simulation.failures]
         records, hosts = simulation.recorder.finish()
         if quiet:
             messages = np.isin(records["event"], (SEND, RECEIVE, DUPLICATE))
-            replicate.note_quiet(int(records["time_ns"][messages].max(initial=0)))
+            record.note_quiet(int(records["time_ns"][messages].max(initial=0)))
         self._records.append(records)
         self._at.append(hosts)
-        self.replicates.append(replicate)
+        self.run_records.append(record)
 
     def _run_disseminations(self, network: Network, planned: PlannedBatch) -> None:
         """Simulates a batch of runs that each have a single multicast."""
-        for replicate, faults in planned.runs:
-            simulation = self._simulate_multicast(network, replicate, faults)
-            self._record_traffic(simulation, replicate, Traffic())
+        for record, faults in planned.runs:
+            simulation = self._simulate_multicast(network, record, faults)
+            self._record_traffic(simulation, record, Traffic())
             self.progress.advance(planned.expected_s / len(planned.runs))
 
-    def _record_traffic(self, simulation: Simulation, run: Replicate, warm_up: Traffic) -> None:
+    def _record_traffic(self, simulation: Simulation, run: RunRecord, warm_up: Traffic) -> None:
         traffic, meter = simulation.paths.traffic, simulation.meter
         if meter:
             meter.read(run.stop_ns)
@@ -143,72 +141,72 @@ class Workloads(RunTableBuffer):
             self.add_series(run, [*starmap(load_series.Reading, meter.readings)])
 
     def _simulate_multicast(
-        self, network: Network, replicate: Replicate, faults: Batch | None
+        self, network: Network, record: RunRecord, faults: Batch | None
     ) -> Simulation:
         """Simulates one multicast to its end."""
-        simulation = self._start_simulation(network, replicate)
-        self._attach_meter(simulation, replicate)
+        simulation = self._start_simulation(network, record)
+        self._attach_meter(simulation, record)
         if faults is None:
-            quiet = _simulate_to_end(simulation, replicate, None)
+            quiet = _simulate_to_end(simulation, record, None)
         else:
-            if replicate is faults.replicates[0]:
+            if record is faults.run_records[0]:
                 self.timelines.append(faults.facts())
-            fault_injector = _make_fault_injector(simulation, faults, replicate)
+            fault_injector = _make_fault_injector(simulation, faults, record)
             fault_injector.begin()
-            quiet = _simulate_to_end(simulation, replicate, fault_injector)
-            replicate.faulty = fault_injector.faulty
-        replicate.pending = simulation.pending()
-        self._finish_run(replicate, simulation, quiet)
+            quiet = _simulate_to_end(simulation, record, fault_injector)
+            record.faulty = fault_injector.faulty
+        record.pending = simulation.pending()
+        self._finish_run(record, simulation, quiet)
         simulation.drain(self._counted_s)
         return simulation
 
     def _run_streams(self, network: Network, planned: PlannedBatch) -> None:
         cell, together = planned.cell, planned.shared
-        runs = together.replicates
+        runs = together.run_records
         start_ns = runs[0].start_command.first_multicast_ns
         if cell.faults:
             self.timelines.append(together.facts())
-        for replicate in runs:
+        for record in runs:
             before = Traffic()
-            simulation = self._start_simulation(network, replicate)
-            replicate.start_ns = start_ns
-            fault_injector = _make_fault_injector(simulation, together, replicate)
+            simulation = self._start_simulation(network, record)
+            record.start_ns = start_ns
+            fault_injector = _make_fault_injector(simulation, together, record)
             fault_injector.begin()
             if start_ns:  # messages sent while the protocol warms up do not count
                 simulation.advance(start_ns - 1)
                 before.take(simulation.paths.traffic)
-            self._attach_meter(simulation, replicate)
-            quiet = _simulate_to_end(simulation, replicate, fault_injector)
-            replicate.faulty = frozenset(fault_injector.state.failed)
-            replicate.pending = simulation.pending()
+            self._attach_meter(simulation, record)
+            quiet = _simulate_to_end(simulation, record, fault_injector)
+            record.faulty = frozenset(fault_injector.state.failed)
+            record.pending = simulation.pending()
             simulation.drain(self._counted_s)
-            self._finish_run(replicate, simulation, quiet)
-            self._record_traffic(simulation, replicate, before)
+            self._finish_run(record, simulation, quiet)
+            self._record_traffic(simulation, record, before)
             self.progress.advance(planned.expected_s / len(runs))
 
     def _run_saturated(self, network: Network, planned: PlannedBatch) -> None:
         """Simulates a batch of saturated runs. The core's counts are sampled at the end of the
         warm-up and at the chosen periods after it."""
         cell, batch = planned.cell, planned.shared
-        runs, round_s = batch.replicates, cell.run.planned_round_s
+        runs, round_s = batch.run_records, cell.run.planned_round_s
         _, periods = plan_saturated_runs(cell)
         everywhere = loads.choose_reading_periods(periods, runs=len(runs))
         at_core = loads.core_reading_periods(cell, everywhere)
         times_ns = [round((cell.run.warmup_rounds + period) * round_s * 1e9) for period in at_core]
         if cell.faults:
             self.timelines.append(batch.facts())
-        for replicate in runs:
-            simulation = self._start_simulation(network, replicate)
+        for record in runs:
+            simulation = self._start_simulation(network, record)
             if cell.faults:
-                _make_fault_injector(simulation, batch, replicate).begin()
+                _make_fault_injector(simulation, batch, record).begin()
             traffics = [Traffic() for _ in times_ns]
             for traffic, time_ns in zip(traffics, times_ns, strict=True):
                 simulation.advance(time_ns)
                 traffic.take(simulation.paths.traffic)
-            self._finish_run(replicate, simulation)
+            self._finish_run(record, simulation)
             self.progress.advance(planned.expected_s / len(runs))
             samples = _accumulate_core_counts(times_ns, traffics)
-            self.add_batch([replicate], samples)
+            self.add_batch([record], samples)
             readings = [*starmap(load_series.sum_counts, samples)]
             total = _sum_by_place(Traffic(), network.graph, cell)
             readings[0] = readings[0]._replace(amounts=total)
@@ -216,10 +214,10 @@ class Workloads(RunTableBuffer):
                 for traffic in traffics[first + 1 : last]:
                     traffics[last].take(traffic)
                 amounts = _sum_by_place(traffics[last], network.graph, cell)
-                self.add_load([replicate], amounts, times_ns[last] - times_ns[first], last - 1)
+                self.add_load([record], amounts, times_ns[last] - times_ns[first], last - 1)
                 total = total + amounts
                 readings[last] = readings[last]._replace(amounts=total)
-            self.add_series(replicate, readings)
+            self.add_series(record, readings)
 
 
 class Tally:
@@ -242,7 +240,7 @@ class Tally:
 
 
 def _simulate_to_end(
-    simulation: Simulation, run: Replicate, fault_injector: SimulatedFaultInjector | None
+    simulation: Simulation, run: RunRecord, fault_injector: SimulatedFaultInjector | None
 ) -> bool:
     """Simulates a multicast or a stream until its `Horizon` ends it. Returns whether the protocol
     stops by itself and has stopped."""
@@ -268,7 +266,7 @@ def _simulate_to_end(
 
 def _advance_until_complete(
     simulation: Simulation,
-    run: Replicate,
+    run: RunRecord,
     fault_injector: SimulatedFaultInjector | None,
     until_ns: int,
 ) -> bool:
@@ -287,7 +285,7 @@ def _advance_until_complete(
     return is_complete
 
 
-def _is_sending(simulation: Simulation, run: Replicate) -> bool:
+def _is_sending(simulation: Simulation, run: RunRecord) -> bool:
     """Returns whether TCP still transfers, or a protocol that stops by itself has not stopped
     yet."""
     if run.start_command.until_quiet and not simulation.advance_until_quiet(simulation.now_ns):
@@ -296,7 +294,7 @@ def _is_sending(simulation: Simulation, run: Replicate) -> bool:
 
 
 def _make_fault_injector(
-    simulation: Simulation, batch: Batch, run: Replicate
+    simulation: Simulation, batch: Batch, run: RunRecord
 ) -> SimulatedFaultInjector:
     return SimulatedFaultInjector(
         simulation,

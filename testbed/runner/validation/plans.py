@@ -28,7 +28,7 @@ from testbed.errors import UsageError
 from testbed.experiment import Experiment
 from testbed.experiment.loader import forget_files
 from testbed.experiment.plan import saturation, virtual_time
-from testbed.experiment.plan.replicates import compute_concurrency
+from testbed.experiment.plan.run_records import compute_concurrency
 from testbed.experiment.programs import catalog as programs
 from testbed.runner import emulation, simulation
 from testbed.runner.validation import clocks, extension, resumption

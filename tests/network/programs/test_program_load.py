@@ -67,7 +67,7 @@ def test_the_resends_of_a_void_run_do_not_count_for_the_next(tmp_path: Path, mon
         started: list = []
         original(dissemination, lambda runs: (started.extend(runs), start(runs))[1], ended)
         if started[0].start_command.run == 2:
-            started[0].reasons.append(VoidReason("could not multicast"))
+            started[0].void_reasons.append(VoidReason("could not multicast"))
 
     monkeypatch.setattr(Dissemination, "run", second_is_void)
     tables = play(tmp_path, describe(tmp_path, RESENDS), text=EXPERIMENT, repeats=3)

@@ -11,7 +11,7 @@ from testbed import experiment
 from testbed.analysis.queries.conditions import Conditions
 from testbed.errors import Notice, UsageError
 from testbed.experiment import engine_support
-from testbed.experiment.plan.replicates import replicates
+from testbed.experiment.plan.run_records import plan_runs
 from testbed.experiment.settings import ENGINE_DESCRIPTIONS, RunSettings
 from testbed.progress import Progress
 from testbed.reports.plots.general import labels
@@ -55,8 +55,8 @@ def test_hosts_refuse_a_new_setting_of_the_simulator(tmp_path):
 
 def test_a_driver_gets_a_new_setting_by_its_name():
     cell = with_new_setting(loaded(), "hosts", "event").cells[0]
-    (replicate,) = replicates(1, count(1), 0, cell, 1, round_s=0.25)
-    given = replicate.start_command._arguments([*RunSpec._fields, "nap_ms"])
+    (record,) = plan_runs(1, count(1), 0, cell, 1, round_s=0.25)
+    given = record.start_command._arguments([*RunSpec._fields, "nap_ms"])
     assert given["nap_ms"] == 5
     assert {*RunSpec._fields} - {*given} == {"at_ns", "restarts"}
     # The settings are "auto" and "one"; the order has what they mean in this run.

@@ -6,7 +6,7 @@ import pytest
 
 from testbed import experiment
 from testbed.errors import PluginWarning, UsageError
-from testbed.experiment.plan import replicates
+from testbed.experiment.plan import run_records
 from testbed.runner import simulation
 from testbed.runner.validation import plans
 
@@ -47,7 +47,7 @@ def test_a_table_of_run_may_have_a_value_for_all_programs() -> None:
 def test_multicasts_of_a_program_follow_each_other_unless_it_says_how_far_apart() -> None:
     loaded = experiment.load("latency", protocols=["serf", "inn"], settings=["nodes=8"])
     _, serf, inn = loaded.cells
-    assert (serf.run.concurrent, replicates.compute_spacing_s(serf)) == (None, 0.2)
+    assert (serf.run.concurrent, run_records.compute_spacing_s(serf)) == (None, 0.2)
     assert inn.run.concurrent == 1
     stream = experiment.load("membership", settings=["protocol=serf", "nodes=16"])
     assert stream.cells[0].run.concurrent == 1

@@ -116,11 +116,11 @@ def test_finished_runs_of_a_long_cell_are_not_simulated_again(
     begun: list[int] = []
     start = simulation.EventSimulation._start_simulation
 
-    def counted(self: Any, network: Any, replicate: Any) -> Any:
-        begun.append(replicate.start_command.run)
+    def counted(self: Any, network: Any, record: Any) -> Any:
+        begun.append(record.start_command.run)
         if len(begun) == 6:
             raise KeyboardInterrupt
-        return start(self, network, replicate)
+        return start(self, network, record)
 
     monkeypatch.setattr(simulation.EventSimulation, "_start_simulation", counted)
     folder = tmp_path / "one"

@@ -44,9 +44,9 @@ def simulated_here(monkeypatch):
     monkeypatch.setattr(events, "PART_EVENTS", 300)
     runs, end = [], events.EventSimulation._finish_run
 
-    def noted(self, replicate, *rest):
-        runs.append(replicate.start_command.run)
-        end(self, replicate, *rest)
+    def noted(self, record, *rest):
+        runs.append(record.start_command.run)
+        end(self, record, *rest)
 
     monkeypatch.setattr(events.EventSimulation, "_finish_run", noted)
     return runs

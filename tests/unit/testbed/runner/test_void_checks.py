@@ -5,7 +5,7 @@ import pytest
 
 from testbed import experiment
 from testbed.experiment import fresh_imports
-from testbed.experiment.plan.replicates import replicates
+from testbed.experiment.plan.run_records import plan_runs
 from testbed.runner import void_checks
 
 PROTOCOL = """
@@ -30,7 +30,7 @@ def make_events(*names: str) -> pd.DataFrame:
 def test_only_answers_without_end_or_delay_void_a_run(tmp_path, answers, setting, is_void):
     (path := tmp_path / "mine.py").write_text(PROTOCOL.format(answers=answers))
     (cell,) = experiment.load("latency", settings=[f"protocol={path}", "nodes=4", setting]).cells
-    (run,) = replicates(1, iter([1]), 0, cell, 1, round_s=0.1)
+    (run,) = plan_runs(1, iter([1]), 0, cell, 1, round_s=0.1)
     run.stop_ns = 300_000_000
     runs = void_checks.make_run_table([run], make_events("tick", *["send"] * 100))
     assert [*runs["voided"]] == [is_void]
@@ -42,7 +42,7 @@ def test_the_checks_leave_the_variables_of_a_users_modules_unchanged(tmp_path):
     code = PROTOCOL.format(answers="(senders.SEEN.setdefault(sender, 0))")
     (path := tmp_path / "mine.py").write_text(f"import senders{code}")
     (cell,) = experiment.load("latency", settings=[f"protocol={path}", "nodes=4"]).cells
-    (run,) = replicates(1, iter([1]), 0, cell, 1, round_s=0.1)
+    (run,) = plan_runs(1, iter([1]), 0, cell, 1, round_s=0.1)
     run.stop_ns = 300_000_000
     void_checks.make_run_table([run], make_events("tick", *["send"] * 100))
     fresh_imports.check_variables(cell.protocol_source)  # as a script's next `start_gossip` does
@@ -58,11 +58,11 @@ def test_the_checks_leave_the_variables_of_a_users_modules_unchanged(tmp_path):
 )
 def test_an_unsent_delivery_voids_a_run_unless_a_kill_may_explain_it(setting, is_simulated, causes):
     (cell,) = experiment.load("latency", settings=["protocol=push", "nodes=4", setting]).cells
-    (run,) = replicates(1, iter([1]), 0, cell, 1, round_s=0.1)
+    (run,) = plan_runs(1, iter([1]), 0, cell, 1, round_s=0.1)
     events = make_events("tick", "multicast", "deliver").assign(origin=[0, 0, 3])
     runs = void_checks.make_run_table([run], events, is_simulated=is_simulated)
     assert [*runs["causes"]] == [causes]
-    assert not run.reasons
+    assert not run.void_reasons
 
 
 @pytest.mark.parametrize(
@@ -78,7 +78,7 @@ def test_an_unsent_delivery_voids_a_run_unless_a_kill_may_explain_it(setting, is
 )
 def test_a_run_is_pending_if_a_live_host_last_recorded_a_timer(records, faulty, pending):
     (cell,) = experiment.load("latency", settings=["protocol=push", "nodes=4"]).cells
-    (run,) = replicates(1, iter([1]), 0, cell, 1, round_s=0.1)
+    (run,) = plan_runs(1, iter([1]), 0, cell, 1, round_s=0.1)
     run.faulty = frozenset(faulty)
     names, hosts, timers = zip(*records, strict=True)
     events = make_events(*names).assign(host=hosts, sequence=timers)

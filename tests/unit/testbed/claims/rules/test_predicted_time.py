@@ -9,7 +9,7 @@ import testbed
 from testbed import claims
 from testbed.analysis.theory.network_time import sample_rounds_to_all
 from testbed.analysis.theory.target_laws import NESTED
-from testbed.experiment.plan import replicates
+from testbed.experiment.plan import run_records
 from testbed.verdicts.verdict import NOT_RUN, REFUTED
 from topologies import catalog
 
@@ -18,9 +18,9 @@ from topologies import catalog
 def judge(tmp_path: Path, monkeypatch):
     """Returns the verdicts of C12 on a star, with every rumor from the first host. The first are
     for an experiment, whose sources count as random, and the second for a script."""
-    make_command = replicates.StartCommand
+    make_command = run_records.StartCommand
     monkeypatch.setattr(
-        replicates, "StartCommand", lambda **fields: make_command(**fields | {"sources": [0]})
+        run_records, "StartCommand", lambda **fields: make_command(**fields | {"sources": [0]})
     )
 
     def judge(part: str, **settings):

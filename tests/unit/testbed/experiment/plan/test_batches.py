@@ -40,9 +40,9 @@ def drawn(cell: Cell) -> list[Batch]:
 
 
 def source_of(batch: Batch) -> int:
-    (replicate,) = batch.replicates
-    assert isinstance(replicate.start_command.sources, list)
-    return replicate.start_command.sources[0]
+    (record,) = batch.run_records
+    assert isinstance(record.start_command.sources, list)
+    return record.start_command.sources[0]
 
 
 def test_the_node_after_the_source_is_that_of_each_run(tmp_path: Path) -> None:

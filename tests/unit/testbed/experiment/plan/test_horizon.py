@@ -4,7 +4,7 @@ import pytest
 
 from testbed import experiment
 from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus, WaitLimit
-from testbed.experiment.plan.replicates import replicates
+from testbed.experiment.plan.run_records import plan_runs
 
 S = 10**9
 START_NS = 1000 * S
@@ -12,7 +12,7 @@ START_NS = 1000 * S
 
 def make_horizon(*settings: str) -> Horizon:
     (cell,) = experiment.load("latency", settings=["protocol=push", "nodes=8", *settings]).cells
-    (run,) = replicates(1, iter([1]), 0, cell, 1, round_s=1.0)
+    (run,) = plan_runs(1, iter([1]), 0, cell, 1, round_s=1.0)
     run.start_ns = START_NS
     return Horizon.for_run(run)
 

@@ -9,7 +9,7 @@ import pytest
 from testbed import experiment
 from testbed.errors import Notice
 from testbed.experiment.plan import link_state
-from testbed.experiment.plan.replicates import compute_concurrency
+from testbed.experiment.plan.run_records import compute_concurrency
 
 
 def at_once(*settings: str, name: str = "latency") -> int:

@@ -54,7 +54,7 @@ def test_the_load_of_an_endless_echo_is_saved_as_void(tmp_path, monkeypatch) -> 
         loads=[],
         counter_rows={},
         restarts=[],
-        reasons=[],
+        void_reasons=[],
     )
     with pytest.warns(Notice, match="excluded from the analysis: the load was limited by the"):
         result = writer.save("echo", [measured], claims=[], results=tmp_path, plots=False)

@@ -15,7 +15,7 @@ from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell
 from testbed.experiment.faults.timeline import Timeline
 from testbed.experiment.plan.batches import Batch
-from testbed.experiment.plan.replicates import Replicate, replicates
+from testbed.experiment.plan.run_records import RunRecord, plan_runs
 from testbed.experiment.plan.start_command import SessionReport
 from testbed.experiment.plan.void_reasons import LATE, VoidReason
 from testbed.progress import Plain, Progress
@@ -46,8 +46,8 @@ def workloads(tables: Emulation, session: Any = None) -> Workloads:
     )
 
 
-def runs(*, first: int, round_s: float) -> list[Replicate]:
-    return list(replicates(1, count(first), 0, LATENCY.cells[0], 2, round_s))
+def runs(*, first: int, round_s: float) -> list[RunRecord]:
+    return list(plan_runs(1, count(first), 0, LATENCY.cells[0], 2, round_s))
 
 
 def test_late_links_void_only_the_runs_of_their_batch() -> None:
@@ -60,8 +60,8 @@ def test_late_links_void_only_the_runs_of_their_batch() -> None:
     for each in (early, late):
         workloads(mine, session)._void_if_links_late(each)
     assert mine.load_controller._links_late_ratio == 25 / 200
-    assert [each.reasons for each in early] == [[], []]
-    assert [each.reasons for each in late] == [
+    assert [each.void_reasons for each in early] == [[], []]
+    assert [each.void_reasons for each in late] == [
         [VoidReason("packets 25 ms late at p99, limit 20 ms", LATE)]
     ] * 2
 
@@ -73,18 +73,20 @@ def test_a_step_that_came_late_voids_every_run_of_its_batch(late: VoidReason | N
     mine = emulation()
     faulty = cast(Cell, SimpleNamespace(faults=["a kill"]))
     workloads(mine)._record_faults(faulty, batch, cast(FaultInjector, player))
-    assert [each.reasons for each in batch.replicates] == [[late] if late else []] * 2
+    assert [each.void_reasons for each in batch.run_records] == [[late] if late else []] * 2
     assert mine.pending.unplugged_nodes == {1: {3}, 2: {3}}
 
 
 def test_a_stopped_agent_voids_only_the_affected_runs() -> None:
     mine = emulation()
-    mine.replicates = runs(first=1, round_s=0.4)
+    mine.run_records = runs(first=1, round_s=0.4)
     stopped = VoidReason("the agent of h3 was stopped")
     mine._void_reported_runs(0, SessionReport([], {}, {2: stopped}))
-    assert [each.reasons for each in mine.replicates] == [[], [stopped]]
+    assert [each.void_reasons for each in mine.run_records] == [[], [stopped]]
     mine._void_reported_runs(0, SessionReport(["a datagram is unexplained", "another"], {}))
-    assert [each.reasons[-1].text for each in mine.replicates] == ["a datagram is unexplained"] * 2
+    assert [each.void_reasons[-1].text for each in mine.run_records] == [
+        "a datagram is unexplained"
+    ] * 2
 
 
 def test_a_long_delay_by_late_runs_is_reported_once_for_all_experiments(capsys) -> None:
@@ -137,16 +139,16 @@ class Played:
         retries.run_cell(self.cell)
 
     def seeds(self) -> list[int]:
-        return sorted(each.start_command.seed for each in self.emulation.replicates)
+        return sorted(each.start_command.seed for each in self.emulation.run_records)
 
     def _discard_losses(self) -> None:
         self.forgiven += 1
 
     def _spread(self, cell: Cell, batch: Batch, round_s: float) -> None:
-        for place, each in enumerate(batch.replicates):
+        for place, each in enumerate(batch.run_records):
             each.start_ns = int(place * round_s * 1e9)
             each.stop_ns = each.start_ns + int(3 * round_s * 1e9)
-        self.emulation.replicates += batch.replicates
+        self.emulation.run_records += batch.run_records
         self.batches.append(batch)
         self.cells.append(cell)
 
@@ -164,9 +166,9 @@ def test_runs_of_a_program_that_began_in_a_busy_moment_are_repeated_with_their_s
     first one are disturbed, too."""
     mine = Played("serf", {13, 14, 15})
     mine.play()
-    kept = {each.start_command.run for each in mine.emulation.replicates}
+    kept = {each.start_command.run for each in mine.emulation.run_records}
     assert kept == {*range(1, 5), *range(17, 41), *range(41, 53)}
-    assert mine.seeds() == sorted(each.start_command.seed for each in mine.batches[0].replicates)
+    assert mine.seeds() == sorted(each.start_command.seed for each in mine.batches[0].run_records)
     assert len({*mine.seeds()}) == 40 and mine.emulation.pending.repeated_cells == 1
     assert [cell.run.concurrent for cell in mine.cells] == [None, 2]
 
@@ -175,11 +177,11 @@ def test_only_runs_that_were_under_way_in_a_busy_moment_are_repeated() -> None:
     """Runs 21 to 23 are late. Runs 19 and 20 were still under way, and run 18 had just ended."""
     mine = Played("push", {20, 21, 22})
     mine.play()
-    assert [len(batch.replicates) for batch in mine.batches] == [40, 5]
-    kept = {each.start_command.run for each in mine.emulation.replicates}
+    assert [len(batch.run_records) for batch in mine.batches] == [40, 5]
+    kept = {each.start_command.run for each in mine.emulation.run_records}
     assert kept == {*range(1, 19), *range(24, 41), *range(41, 46)}
     assert {*pd.concat(mine.emulation.pending.events)["run"]} == kept
-    assert mine.seeds() == sorted(each.start_command.seed for each in mine.batches[0].replicates)
+    assert mine.seeds() == sorted(each.start_command.seed for each in mine.batches[0].run_records)
     assert len({*mine.seeds()}) == 40 and mine.forgiven == 0
 
 
@@ -189,11 +191,11 @@ def test_a_cell_is_repeated_whole_if_most_runs_were_disturbed_or_datagrams_got_l
 ) -> None:
     mine = Played("push", late, lossless=lossless)
     mine.play()
-    assert [len(batch.replicates) for batch in mine.batches] == [40, 40]
-    assert {each.start_command.run for each in mine.emulation.replicates} == {*range(41, 81)}
+    assert [len(batch.run_records) for batch in mine.batches] == [40, 40]
+    assert {each.start_command.run for each in mine.emulation.run_records} == {*range(41, 81)}
     assert (
-        mine.batches[1].replicates[0].start_command.round_s
-        > mine.batches[0].replicates[0].start_command.round_s
+        mine.batches[1].run_records[0].start_command.round_s
+        > mine.batches[0].run_records[0].start_command.round_s
     )
     assert mine.forgiven == 1
 
@@ -202,7 +204,7 @@ def test_a_machine_that_stays_busy_ends_the_attempts() -> None:
     mine = Played("push", *[{*range(40)}] * 9, late_s=1.0)
     mine.play()
     assert len(mine.batches) == ATTEMPTS
-    assert len(mine.emulation.replicates) == 40
+    assert len(mine.emulation.run_records) == 40
 
 
 @pytest.mark.parametrize(

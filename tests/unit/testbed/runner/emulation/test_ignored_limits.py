@@ -71,9 +71,9 @@ def test_a_burst_across_the_end_of_a_round_must_fit_into_the_queue(second_ms, is
     cell = experiment.load("latency", settings=settings).cells[0]
     times_ns = [499 * 10**6] * 5 + [second_ms * 10**6] * 5
     sends = {"event": "send", "run": 1, "time_ns": times_ns, "host": 0, "peer": 1, "bytes": 83}
-    run = SimpleNamespace(start_command=SimpleNamespace(round_s=0.5), reasons=[])
+    run = SimpleNamespace(start_command=SimpleNamespace(round_s=0.5), void_reasons=[])
     entries = ignored_limits.check_spare_capacity(cell, [run], pd.DataFrame(sends))
-    assert (bool(run.reasons), bool(entries)) == (is_void, not is_void)
+    assert (bool(run.void_reasons), bool(entries)) == (is_void, not is_void)
 
 
 @pytest.mark.parametrize(("second_ms", "second_run"), [(501, 1), (999, 1), (501, 2)])

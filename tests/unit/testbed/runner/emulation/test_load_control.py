@@ -6,7 +6,7 @@ import pandas as pd
 import pytest
 
 from testbed import experiment
-from testbed.experiment.plan.replicates import compute_concurrency, compute_spacing_s
+from testbed.experiment.plan.run_records import compute_concurrency, compute_spacing_s
 from testbed.records.fidelity.health import MAX_LATE_SHARE
 from testbed.runner.emulation.load_control import (
     INITIAL_DATAGRAMS_PER_S,

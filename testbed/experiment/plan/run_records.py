@@ -17,8 +17,9 @@ from agents.seeds import derive_seed
 from testbed.errors import UsageError
 from testbed.experiment import faults
 from testbed.experiment.cells import Cell
-from testbed.experiment.plan import link_state, saturation, void_reasons
+from testbed.experiment.plan import link_state, saturation
 from testbed.experiment.plan.start_command import StartCommand
+from testbed.experiment.plan.void_reasons import VoidReason, make_columns
 from testbed.experiment.probes.protocol_traits import runs_until_quiet
 from testbed.experiment.programs import catalog
 
@@ -33,7 +34,7 @@ EULER = 0.5772
 
 
 @dataclass
-class Replicate:
+class RunRecord:
     """One run: the command that starts it, and its result."""
 
     start_command: StartCommand
@@ -47,8 +48,7 @@ class Replicate:
     """Nodes that have delivered each multicast of a stream or declared it lost."""
     faulty: frozenset[int] = frozenset()
     """Nodes that are dead, stopped or cut off from the source when the run ends."""
-    reasons: list[void_reasons.VoidReason] = field(default_factory=list)
-    """The reasons why the run is void; empty for a valid run."""
+    void_reasons: list[VoidReason] = field(default_factory=list)
     pending: str = ""
     """The protocol's remaining work when the run ended, in the words of `Simulation.pending`.
     In emulation it is "nothing" if the protocol had stopped, "events" if the agents' traces show a
@@ -91,7 +91,7 @@ class Replicate:
             "survivors": cell.nodes - len(self.faulty),
             "faulty": sorted(self.faulty),
             "pending": self.pending,
-            **void_reasons.make_columns(self.reasons),
+            **make_columns(self.void_reasons),
             **({"program_start": self.program_start} if self.program_start else {}),
         }
 
@@ -188,7 +188,7 @@ def warm_up_s(cell: Cell) -> float:
     return seconds
 
 
-def replicates(
+def plan_runs(
     seed: int,
     numbers: Iterator[int],
     network_id: int,
@@ -198,7 +198,7 @@ def replicates(
     *,
     first: int = 0,
     among: Sequence[int] | None = None,
-) -> Iterator[Replicate]:
+) -> Iterator[RunRecord]:
     """Yields `count` runs of a cell, beginning with repeat number `first`.
 
     `numbers` supplies the run numbers. Sources are drawn from the nodes in `among`, or from all
@@ -228,7 +228,7 @@ def replicates(
             until_quiet=until_quiet,
             settings=cell.run,
         )
-        yield Replicate(start_command, cell, network_id)
+        yield RunRecord(start_command, cell, network_id)
 
 
 def _draw_sources(cell: Cell, rng: Random, candidates: Sequence[int]) -> list[int] | str:
