@@ -5,6 +5,7 @@ neither must pass the test that a user's claim would get.
 """
 
 from collections.abc import Sequence
+from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -33,6 +34,13 @@ _GROWTH_PARTS = {
     },
 }
 """By metric and built-in claim, the parts that test its growth."""
+
+CLAIMS = {claim for by_claim in _GROWTH_PARTS.values() for claim in by_claim}
+"""The IDs of the built-in claims that decide a legend."""
+
+known_verdicts: ContextVar[Sequence[Verdict]] = ContextVar("known_verdicts", default=())
+"""The verdicts of a validation that draws its plots. Their claims are not tested again, which would
+take seconds and ignore the error rates of its interim analyses."""
 
 
 @dataclass(frozen=True)
@@ -76,8 +84,12 @@ class GrowthVerdicts:
         chosen = [name for name in parts if name != three_levels.CLAIM]
         if experiments <= {three_levels.SCALING, three_levels.SCALING_LOAD}:
             chosen = [three_levels.CLAIM]
+        candidates = [each for each in known_verdicts.get() if each.claim in chosen]
+        tested = {each.claim for each in candidates}
+        if untested := [name for name in chosen if name not in tested]:
+            candidates += claims.judge(untested, tables)
         verdicts = []
-        for verdict in claims.judge(chosen, tables):
+        for verdict in candidates:
             if verdict.part in parts.get(verdict.claim, ()) and verdict.verdict != NOT_RUN:
                 verdicts.append(verdict)
         return verdicts

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from testbed.claims.limits import cases
 from testbed.errors import UsageError, warn_plugin_failed
+from testbed.evaluation import growth_rates
 from testbed.progress import Progress
 from testbed.records import atomic_files
 from testbed.records.tables import RunTables
@@ -63,8 +64,9 @@ def draw_plot(family: Family, tables: RunTables, run_dir: Path, progress: Progre
     if name is None:
         return
     folder = run_dir / "early"  # a page of the run would take `plots` for all its plots
+    verdicts = [*family.rows.values()]
     try:
-        with atomic_files.chown_new_files(folder):
+        with atomic_files.chown_new_files(folder), growth_rates.known_verdicts.set(verdicts):
             drawn = plots.draw([tables], folder, [name], formats=["png"])
     except UsageError:  # these runs have too few sizes for the plot
         return

@@ -18,6 +18,7 @@ from testbed import machine
 from testbed.analysis import metrics
 from testbed.claims import registry
 from testbed.claims.rules.model_samples import FACTOR, ModelSampler
+from testbed.evaluation import growth_rates
 from testbed.progress import Progress
 from testbed.records import atomic_files
 from testbed.records.tables import RunTables
@@ -262,11 +263,20 @@ def conclude(
         metrics.per_run(each)  # before the fork, because the summary also needs the metrics
 
     shown = dict(runs)
+    # Legends need the verdicts on these claims, so the process that draws the plots tests them.
+    plotted = [name for name in rest if claim_registry.load(name).CLAIM.id in growth_rates.CLAIMS]
+    unplotted = [name for name in rest if name not in plotted]
 
-    def draw_plots() -> dict[str, Path]:
-        with atomic_files.catch_write_errors(folder):
+    def draw_plots(verdicts: Sequence[Verdict]) -> dict[str, Path]:
+        with atomic_files.catch_write_errors(folder), growth_rates.known_verdicts.set(verdicts):
             tables = [*shown.values()]
             return plots.draw(tables, folder, of=claim_registry.experiments(tables))
+
+    def evaluate_and_draw() -> tuple[list[Finding], dict[str, Path]]:
+        findings = _evaluate_on_runs(plotted, planned, plan)
+        alphas = {name: plan.levels(name)[0] for name in claim_registry.families().values()}
+        verdicts = claim_registry.decide_claims(findings, alphas, plan.families)
+        return findings, draw_plots([*_list_verdicts(families), *verdicts])
 
     def run_task(task: Callable[[], Any], worker: Progress) -> Any:
         result = task()
@@ -274,8 +284,8 @@ def conclude(
         return result
 
     left: dict[str, Callable[[], Any]] = {
-        PLOTS: draw_plots,
-        ON_RUNS: partial(_evaluate_on_runs, rest, planned, plan),
+        PLOTS: evaluate_and_draw,
+        ON_RUNS: partial(_evaluate_on_runs, unplotted, planned, plan),
     }
     for name, task in reversed([*tasks.items()]):
         if name not in done and name not in queue:
@@ -286,17 +296,24 @@ def conclude(
         {name: partial(run_task, task) for name, task in left.items()}, machine.count_processors()
     )
     results = {**done, **queue.results([*left, *tasks])}
+    on_runs, drawn = results[PLOTS]
+    on_runs += results[ON_RUNS]
     families, family_of = [*families], claim_registry.families()
     for name in dict.fromkeys(claim_registry.load(claim).CLAIM.family for claim in rest):
         family = Family(name, plan.claims_of(name), seed)
         family.sampled = {claim: results[claim] for claim in family.claims if claim in tasks}
-        findings = [each for each in results[ON_RUNS] if family_of[each.claim] == name]
+        findings = [each for each in on_runs if family_of[each.claim] == name]
         family.decide(findings, plan, plan.levels(name)[0])
         shown |= look_again(family)
         families.append(family)
-    drawn = results[PLOTS] if len(shown) == len(runs) else draw_plots()
+    verdicts = _list_verdicts(families)
+    if len(shown) > len(runs):
+        drawn = draw_plots(verdicts)
     samples = {row["seed"]: row for family in families for row in family.samples}
-    verdicts = [row for family in families for row in family.rows.values()]
     order = [claim_registry.load(name).CLAIM.id for name in names]
     verdicts.sort(key=lambda row: order.index(row.claim))
     return verdicts, list(samples.values()), drawn
+
+
+def _list_verdicts(families: Iterable[Family]) -> list[Verdict]:
+    return [row for family in families for row in family.rows.values()]

@@ -6,6 +6,7 @@ The tests read matplotlib's artists, because the CSV file could be right beside 
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 
 import numpy as np
 import pandas as pd
@@ -16,7 +17,7 @@ from pytest import approx
 import testbed
 from testbed.claims.lecture import node_failure
 from testbed.evaluation.expect import growth_claims
-from testbed.evaluation.growth_rates import GrowthVerdicts
+from testbed.evaluation.growth_rates import GrowthVerdicts, known_verdicts
 from testbed.evaluation.rows import cell_summary
 from testbed.records.derived_tables import label_cells
 from testbed.reports import plots
@@ -167,6 +168,9 @@ def test_the_legend_states_no_growth_rate_that_a_verdict_leaves_open(tmp_path) -
 
     result = testbed.simulate("core_load", nodes=[8, 16, 32, 64, 128], **common)
     assert name_line(result.tables) == "push: grows like N"  # C11 holds
+    # A validation tests at lower error rates, so it may leave the same runs open.
+    with known_verdicts.set([replace(each, verdict="inconclusive") for each in result.verdicts]):
+        assert name_line(result.tables) == "push"
     claim = "core_packets_per_round = O(N)"  # its test is stricter
     [claimed] = later_claims.apply_claims(result.run_dir, [result.tables], [claim])
     [verdict] = growth_claims.evaluate_growth_rates(cell_summary.summarize_cells(claimed))

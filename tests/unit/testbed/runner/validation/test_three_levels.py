@@ -84,7 +84,10 @@ def test_a_skipped_hierarchy_changes_no_other_experiment_or_error_rate(settings,
 
 
 @pytest.mark.thorough
-def test_the_hierarchy_has_four_verdicts_with_the_calculated_loads_and_two_plots(tmp_path) -> None:
+def test_the_hierarchy_has_four_verdicts_with_the_calculated_loads_and_two_plots(
+    tmp_path, monkeypatch
+) -> None:
+    monkeypatch.delattr("testbed.claims.judge")  # the plots must not test the claim again
     result = testbed.validate(
         "hierarchy", variant="quick", simulate=True, seed=1, results=tmp_path, repeats=10, rounds=60
     )
