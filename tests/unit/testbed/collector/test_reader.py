@@ -1,5 +1,6 @@
 """Which counters a snapshot has, and when they were read."""
 
+from dataclasses import replace
 from itertools import count
 from types import SimpleNamespace
 
@@ -44,6 +45,12 @@ def test_the_core_can_be_read_alone() -> None:
     assert collector.read(all_routers=False).totals == TOTALS[:1]
     total = collector.read_core_total()
     assert (total.core, total.snapshot.times_ns) == (TOTALS[:1], {})
+
+
+def test_the_total_of_the_core_has_all_its_routers() -> None:
+    graph = replace(GRAPH, core_routers=("r0", "r1"))
+    total = Collector(make_session(by_run=False), graph, graph.numbers).read_core_total()
+    assert total.snapshot.totals == TOTALS[:2]
 
 
 @pytest.mark.parametrize(

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from testbed.collector.snapshots import Load, Snapshot, list_core_routers
+from testbed.records.fidelity.packet_counts import Count
 from tests.unit.testbed.collector.counts import CONTROL, DATA, GRAPH, cross, make_snapshot
 from topologies import catalog
 
@@ -44,3 +45,10 @@ def test_the_core_is_read_with_the_routers_that_may_return_packets_to_it() -> No
     fabric = catalog.build("leaf_spine", leaves=2)
     assert list_core_routers(fabric) == ["spine1", "spine2", "leaf1", "leaf2"]
     assert list_core_routers(replace(GRAPH, core_routers=())) == ["r0"]
+
+
+def test_a_packet_that_returns_to_the_core_counts_once() -> None:
+    fabric = catalog.build("leaf_spine", leaves=3)
+    ways = ("spine1", "leaf1", "leaf2"), ("leaf2", "spine1", "spine2"), ("spine2", "leaf2", "leaf3")
+    snapshot = make_snapshot({1: [Count(*way, DATA, 5, 500) for way in ways]}, graph=fabric)
+    assert Load(snapshot, 1).core_packets == 5

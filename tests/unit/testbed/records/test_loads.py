@@ -47,6 +47,10 @@ def test_a_router_has_all_that_it_forwards_and_a_link_what_is_forwarded_to_it() 
     assert loads.sum_traffic_counts(TWO_SUBNETS, counts, {DATA}).tolist() == summed[:, :4].tolist()
 
 
+def test_without_counts_every_place_has_zeros() -> None:
+    assert loads.sum_traffic_counts(TWO_SUBNETS, [], {DATA}).tolist() == [[0] * 4] * 7
+
+
 def test_multicasts_count_as_own_packets_of_a_link_but_not_as_returns_to_the_core() -> None:
     graph = catalog.build("leaf_spine")
     subnet = graph.subnets_of("leaf1")[0].name
@@ -189,3 +193,14 @@ def test_a_core_with_more_counters_than_hosts_is_read_less_often(
     """The core of a star has a counter for each pair of subnets."""
     cell = replace(make_cell("star", nodes, subnets=subnets), options={"retention": retention})
     assert [*loads.core_reading_periods(cell, [0, 2, 4])] == periods
+
+
+def test_the_subnets_of_core_routers_add_counters() -> None:
+    """Each of 8 routers has 2 neighbours and a subnet, so they have 8 * 3^2 = 72 counters."""
+    cell = make_cell("ring", 8, subnets=8, core=",".join(f"r{number}" for number in range(8)))
+    assert loads.core_reading_periods(cell, [0, 2, 4]) == [0, 2, 4]
+
+
+def test_anti_entropy_never_falls_silent_so_its_core_is_read_less_often() -> None:
+    cell = replace(make_cell("star", 9, subnets=9), protocol="bayou", options={})
+    assert loads.core_reading_periods(cell, [0, 2, 4]) == [0, 2, 4]

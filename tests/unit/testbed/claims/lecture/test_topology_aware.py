@@ -344,6 +344,12 @@ def test_the_protocol_of_a_user_is_compared_with_its_own_saturated_load(loss: fl
     assert found[SPREADING].margin.high == pytest.approx(1.2 * highest)
 
 
+def test_the_built_in_protocol_is_compared_with_2b_and_needs_push_for_the_slowdown() -> None:
+    found = by_part(judge([make_saturated(load=8), make_counted()], {}))
+    assert found[SPREADING].margin.high == pytest.approx(4.8)
+    assert found[SLOWDOWN].blocks[0].startswith("not run: no runs of push")
+
+
 def test_with_loss_before_the_core_its_own_counts_are_used() -> None:
     """Of 2b = 4 packets per round, 3 reach the core."""
     load = by_part(judge([make_counted(loss=0.25)], {}))[SPREADING]
