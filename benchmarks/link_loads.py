@@ -37,7 +37,7 @@ WORKLOADS = {
 }
 COUNTING = (
     "testbed.simulator.events.traffic._list_places",
-    "testbed.simulator.events.traffic.Traffic.amounts",
+    "testbed.simulator.events.traffic.Traffic.sum_by_place",
     "testbed.runner.run_tables.RunTableBuffer.add_load",
 )
 

@@ -24,7 +24,7 @@ type TimedLoad = tuple[int, Load]
 class Period(NamedTuple):
     """The traffic of all routers and links between two snapshots."""
 
-    amounts: loads.TrafficCounts
+    traffic: loads.TrafficCounts
     length_ns: int | NDArray[np.int64]
     """One length for the network, or one for each router."""
     last_interval: int
@@ -46,7 +46,7 @@ def tabulate_total(before: Load, after: Load, busy_ns: int) -> Traffic:
     """Returns the traffic of runs that lasted `busy_ns`, at some time between two snapshots."""
     # In virtual time, no time may have passed.
     between_ns = max(1, after.snapshot.time_ns - before.snapshot.time_ns)
-    period = Period(after.amounts - before.amounts, busy_ns, 0)
+    period = Period(after.traffic - before.traffic, busy_ns, 0)
     return Traffic([(0, before.core), (between_ns, after.core)], [period], busy_ns)
 
 
@@ -59,7 +59,7 @@ def tabulate_periods(
     periods = []
     for first, last in pairwise(complete):
         (from_ns, before), (until_ns, after) = readings[first], readings[last]
-        period = Period(after.amounts - before.amounts, until_ns - from_ns, last - 1)
+        period = Period(after.traffic - before.traffic, until_ns - from_ns, last - 1)
         if by_router:
             period = period._replace(length_ns=_list_times_ns(after) - _list_times_ns(before))
         periods.append(period)
@@ -73,7 +73,7 @@ def _list_times_ns(load: Load) -> NDArray[np.int64]:
 
 def sum_load(time_ns: int, load: Load, *, with_routers: bool = False) -> load_series.Reading:
     """Returns a point of the load over time. It needs much less memory than the snapshot."""
-    return load_series.sum_counts(time_ns, load.core, load.amounts if with_routers else None)
+    return load_series.sum_counts(time_ns, load.core, load.traffic if with_routers else None)
 
 
 def make_series(
@@ -94,7 +94,7 @@ def renumber_places(
 ) -> Traffic:
     """Returns a script's traffic with the rows of `graph.places`, because a saved network may
     number its routers differently. `counted_rows` has the present row of each router and link that
-    has a counter. Unknown amounts become -1."""
+    has a counter. Unknown counts become -1."""
     rows = np.full(len(graph.places), -1)
     for ends, row in graph.places.items():
         if ends in counted_rows and ends[::-1] in counted_rows:  # a link needs both directions
@@ -102,7 +102,7 @@ def renumber_places(
     switch_rows = [row for name, row in graph.numbers.items() if name in switches]
     periods = []
     for period in traffic.periods:
-        amounts = np.where(rows[:, None] < 0, -1, period.amounts[rows])
-        amounts[switch_rows, 4:] = -1  # a switch does not record where a packet came from
-        periods.append(period._replace(amounts=amounts))
+        by_place = np.where(rows[:, None] < 0, -1, period.traffic[rows])
+        by_place[switch_rows, 4:] = -1  # a switch does not record where a packet came from
+        periods.append(period._replace(traffic=by_place))
     return replace(traffic, periods=periods)

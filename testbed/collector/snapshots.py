@@ -52,7 +52,7 @@ class Load:
         return sum(count.packets for count in self.core)
 
     @cached_property
-    def amounts(self) -> loads.TrafficCounts:
+    def traffic(self) -> loads.TrafficCounts:
         """The packets and bytes of each router and link."""
         counts = self._list_counts(self.snapshot.by_run)
         return loads.sum_traffic_counts(self.snapshot.graph, counts, self.data_types, with_own=True)

@@ -299,16 +299,16 @@ class Gossip:
             names.append(sender if sender == receiver else f"{sender}->{receiver}")
             rows.append(row)
         elapsed_ns = np.repeat([each.time_ns - samples[0].time_ns for each in samples], len(rows))
-        amounts = np.concatenate([each.load.amounts[rows] for each in samples])
+        traffic = np.concatenate([each.load.traffic[rows] for each in samples])
         return pd.DataFrame(
             {
                 "time_s": elapsed_ns / 1e9,
                 "round": elapsed_ns / 1e9 / self.round_s,
                 "kind": kinds * len(samples),
                 "name": names * len(samples),
-                # Columns 0 and 1 of `amounts` count data messages; 2 and 3 count all other types.
-                "packets": amounts[:, 0] + amounts[:, 2],
-                "bytes": amounts[:, 1] + amounts[:, 3],
+                # Columns 0 and 1 of `traffic` count data messages; 2 and 3 count all other types.
+                "packets": traffic[:, 0] + traffic[:, 2],
+                "bytes": traffic[:, 1] + traffic[:, 3],
             }
         )
 

@@ -13,7 +13,7 @@ lazy import numpy as np
 lazy from numpy.typing import NDArray
 
 from testbed.records.fidelity.packet_counts import Count
-from testbed.records.tables import ROUTER_AMOUNTS
+from testbed.records.tables import ROUTER_TRAFFIC_COLUMNS
 lazy from topologies.graph import Graph
 lazy from topologies.model.link_levels import group_routers_by_level
 
@@ -31,7 +31,7 @@ class Reading(NamedTuple):
     time_ns: int
     packets: int
     bytes: int
-    amounts: NDArray[np.int64] | None = None
+    traffic: NDArray[np.int64] | None = None
     """The cumulative `loads.TrafficCounts`; None if only the core was read."""
 
 
@@ -40,14 +40,14 @@ def records_each_router(graph: Graph) -> bool:
 
 
 def sum_counts(
-    time_ns: int, counts: Iterable[Count], amounts: NDArray[np.int64] | None = None
+    time_ns: int, counts: Iterable[Count], traffic: NDArray[np.int64] | None = None
 ) -> Reading:
     """Returns the reading that the core's counts add up to."""
     packets = byte_count = 0
     for count in counts:
         packets += count.packets
         byte_count += count.bytes
-    return Reading(time_ns, packets, byte_count, amounts)
+    return Reading(time_ns, packets, byte_count, traffic)
 
 
 def get_slack_rounds(*, is_virtual: bool) -> float:
@@ -75,8 +75,8 @@ def make_rows(batch: int, readings: Sequence[Reading], round_s: float) -> list[t
     """Returns the rows of the table `timeline` for a run's readings."""
     rows: list[tuple[int, ...]] = []
     for old, new in pairwise(_select_readings(readings, round_s)):
-        amounts = new.packets - old.packets, new.bytes - old.bytes
-        rows.append((batch, old.time_ns, new.time_ns - old.time_ns, *amounts))
+        traffic = new.packets - old.packets, new.bytes - old.bytes
+        rows.append((batch, old.time_ns, new.time_ns - old.time_ns, *traffic))
     return rows
 
 
@@ -84,9 +84,9 @@ def make_router_columns(
     batch: int, readings: Sequence[Reading], round_s: float, graph: Graph
 ) -> dict[str, NDArray[Any]]:
     """Returns the columns of the table `router_timeline` for a run's readings, which must all have
-    `amounts`."""
+    `traffic`."""
     kept, routers = _select_readings(readings, round_s), RouterSums(graph)
-    totals = routers.sum_amounts(np.array([reading.amounts for reading in kept]))
+    totals = routers.sum_traffic(np.array([reading.traffic for reading in kept]))
     columns = subtract_totals(routers.levels, [each.time_ns for each in kept], totals)
     return {"batch": np.full(len(columns["router"]), batch), **columns}
 
@@ -122,22 +122,22 @@ class RouterSums:
         for level, routers in enumerate(group_routers_by_level(graph)):
             self.levels.update(dict.fromkeys(routers, level))
         self._inner_links = []
-        """Each link within a level, as the rows of its sender and of itself in `amounts`."""
+        """Each link within a level, as the rows of its sender and of itself in `traffic`."""
         for (source, target), place in graph.places.items() if graph.cores else ():
             if source != target and self.levels[source] == self.levels[target]:
                 self._inner_links.append((graph.numbers[source], place))
         self._first_core = graph.numbers[min(graph.cores)] if graph.detour_routers else None
 
-    def sum_amounts(self, amounts: NDArray[np.int64]) -> NDArray[np.int64]:
-        """Returns a row of `ROUTER_AMOUNTS` for each router. `amounts` may be a stack of
+    def sum_traffic(self, traffic: NDArray[np.int64]) -> NDArray[np.int64]:
+        """Returns a row of `ROUTER_TRAFFIC_COLUMNS` for each router. `traffic` may be a stack of
         readings."""
         routers = len(self.levels)
-        totals = amounts[..., :2] + amounts[..., 2:4]  # with and without application data
+        totals = traffic[..., :2] + traffic[..., 2:4]  # with and without application data
         parts = totals[..., :routers, :].copy()
         for sender, link in self._inner_links:
             parts[..., sender, :] -= totals[..., link, :]
         if self._first_core is not None:
-            parts[..., self._first_core, :] -= amounts[..., :routers, 4:].sum(axis=-2)
+            parts[..., self._first_core, :] -= traffic[..., :routers, 4:].sum(axis=-2)
         return np.concatenate([totals[..., :routers, :], parts], axis=-1)
 
 
@@ -145,16 +145,16 @@ def subtract_totals(
     levels: Mapping[str, int | None],
     times_ns: Sequence[int],
     totals: NDArray[np.int64],
-    names: Sequence[str] = ROUTER_AMOUNTS,
+    names: Sequence[str] = ROUTER_TRAFFIC_COLUMNS,
 ) -> dict[str, NDArray[Any]]:
     """Returns the columns of a table with a row for each interval and router. `totals` has the
     cumulative counts by time, by router of `levels` and by column of `names`."""
     intervals = len(times_ns) - 1
-    amounts = np.diff(totals, axis=0).reshape(-1, len(names))
+    traffic = np.diff(totals, axis=0).reshape(-1, len(names))
     return {
         "time_ns": np.repeat(times_ns[:-1], len(levels)),
         "duration_ns": np.repeat(np.diff(times_ns), len(levels)),
         "router": np.tile(np.array([*levels], object), intervals),
         "level": np.tile(np.array([*levels.values()]), intervals),
-        **dict(zip(names, amounts.T, strict=True)),
+        **dict(zip(names, traffic.T, strict=True)),
     }

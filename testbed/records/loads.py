@@ -19,7 +19,7 @@ from testbed.experiment import Cell
 from testbed.experiment.programs import catalog
 from testbed.experiment.settings import gossips_forever
 from testbed.records.fidelity.packet_counts import Count
-from testbed.records.tables import AMOUNTS
+from testbed.records.tables import TRAFFIC_COLUMNS
 from topologies.graph import Graph
 from topologies.model.elements import format_link_label
 
@@ -46,7 +46,7 @@ class Measurement:
     part: int
     rounds: float | npt.NDArray[np.float64]
     """Its length, summed over the runs. Routers that are read one after the other have one each."""
-    amounts: TrafficCounts
+    traffic: TrafficCounts
 
 
 def data_types(cell: Cell) -> set[int]:
@@ -73,9 +73,9 @@ def sum_traffic_counts(
                     part = count.select_unicast() if is_router else count
                     row[4] += part.packets
                     row[5] += part.bytes
-    amounts = np.zeros((len(graph.places), 6), np.int64)
-    amounts[[*sums]] = np.reshape([*sums.values()], (-1, 6))
-    return amounts if with_own else amounts[:, :4]
+    traffic = np.zeros((len(graph.places), 6), np.int64)
+    traffic[[*sums]] = np.reshape([*sums.values()], (-1, 6))
+    return traffic if with_own else traffic[:, :4]
 
 
 def make_counter_rows(
@@ -140,12 +140,12 @@ def _make_cell_tables(
     cell: Cell, measurements: Sequence[Measurement]
 ) -> tuple[pd.DataFrame, pd.DataFrame]:
     graph = cell.graph()
-    amounts, own = np.split(np.stack([each.amounts for each in measurements]), [4], axis=2)
+    traffic, own = np.split(np.stack([each.traffic for each in measurements]), [4], axis=2)
     rounds = np.stack([np.broadcast_to(each.rounds, len(graph.routers)) for each in measurements])
     rounds = rounds[:, [graph.numbers[source] for source, _ in graph.places]]
     # Nobody knows which packets of a program carry data.
-    split = amounts * math.nan if catalog.find(cell.protocol_source) else amounts.astype(float)
-    values = [*np.moveaxis(amounts[..., :2] + amounts[..., 2:], 2, 0), *np.moveaxis(split, 2, 0)]
+    split = traffic * math.nan if catalog.find(cell.protocol_source) else traffic.astype(float)
+    values = [*np.moveaxis(traffic[..., :2] + traffic[..., 2:], 2, 0), *np.moveaxis(split, 2, 0)]
 
     def make_table(places: slice, **names: Sequence[str]) -> pd.DataFrame:
         size = len(names["label"])
@@ -157,7 +157,7 @@ def _make_cell_tables(
                 for name, texts in names.items()
             },
         }
-        for name, column in zip(("rounds", *AMOUNTS), (rounds, *values), strict=True):
+        for name, column in zip(("rounds", *TRAFFIC_COLUMNS), (rounds, *values), strict=True):
             columns[name] = column[:, places].ravel()
         return pd.DataFrame(columns, copy=False)
 

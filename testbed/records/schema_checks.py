@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from testbed.errors import UsageError
 from testbed.experiment.faults import kinds as fault_kinds
-from testbed.records.tables import AMOUNTS, ROUTER_AMOUNTS, get_columns
+from testbed.records.tables import ROUTER_TRAFFIC_COLUMNS, TRAFFIC_COLUMNS, get_columns
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -23,8 +23,8 @@ NUMBERS = frozenset(
     {"run", "cell", "nodes", "loss_ratio", "round_s", "subnets", "survivors", "boot", "start_ns"}
     | {"stop_ns", "time_ns", "host", "peer", "type", "origin", "sequence", "hop", "parent", "round"}
     | {"bytes", "value", "node", "batch", "level", "packets", "runs", "rounds", "core_packets"}
-    | {"part", "quiet_ns", "own_packets", "own_bytes", *AMOUNTS}
-    | {"returned_packets", "returned_bytes", "duration_ns", "gossip", *ROUTER_AMOUNTS}
+    | {"part", "quiet_ns", "own_packets", "own_bytes", *TRAFFIC_COLUMNS}
+    | {"returned_packets", "returned_bytes", "duration_ns", "gossip", *ROUTER_TRAFFIC_COLUMNS}
 )
 """Columns that must hold numbers, in any table."""
 

@@ -19,10 +19,17 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-AMOUNTS = ("packets", "bytes", "data_packets", "data_bytes", "control_packets", "control_bytes")
+TRAFFIC_COLUMNS = (
+    "packets",
+    "bytes",
+    "data_packets",
+    "data_bytes",
+    "control_packets",
+    "control_bytes",
+)
 """The counts of a router or link. Bytes are those of IP packets, with their headers."""
 
-ROUTER_AMOUNTS = ("packets", "bytes", "level_packets", "level_bytes")
+ROUTER_TRAFFIC_COLUMNS = ("packets", "bytes", "level_packets", "level_bytes")
 """The counts of a router over time: its own load, and its part of its level's load."""
 
 UNRECORDED = "unrecorded"
@@ -86,16 +93,23 @@ COLUMNS: dict[str, tuple[str, ...]] = {
         "bytes",
     ),
     "batches": ("batch", "cell", "runs", "rounds", "core_packets", "voided", "core_bytes", "idle"),
-    "routers": ("batch", "part", "router", "label", "rounds", *AMOUNTS),
-    "links": ("batch", "part", "link", "label", "source", "target", "rounds", *AMOUNTS),
+    "routers": ("batch", "part", "router", "label", "rounds", *TRAFFIC_COLUMNS),
+    "links": ("batch", "part", "link", "label", "source", "target", "rounds", *TRAFFIC_COLUMNS),
     "timeline": ("batch", "time_ns", "duration_ns", "core_packets", "core_bytes"),
-    "router_timeline": ("batch", "time_ns", "duration_ns", "router", "level", *ROUTER_AMOUNTS),
+    "router_timeline": (
+        "batch",
+        "time_ns",
+        "duration_ns",
+        "router",
+        "level",
+        *ROUTER_TRAFFIC_COLUMNS,
+    ),
 }
 """The columns that each table has at least; a run directory may hold more."""
 
 RECORDING_COLUMNS = (
     *("gossip", "time_ns", "duration_ns", "router", "level"),
-    *(*ROUTER_AMOUNTS, "core_packets", "core_bytes"),
+    *(*ROUTER_TRAFFIC_COLUMNS, "core_packets", "core_bytes"),
 )
 """The columns of the table `recording`. Only saved live gossip has it, and its rows belong to no
 run."""

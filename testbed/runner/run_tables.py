@@ -147,11 +147,11 @@ class RunTableBuffer:
     def add_load(
         self,
         run_records: Sequence[RunRecord],
-        amounts: loads.TrafficCounts,
+        traffic: loads.TrafficCounts,
         length_ns: float | npt.NDArray[np.int64] | None = None,
         last_interval: int = 0,
     ) -> None:
-        """Records the packets and bytes (`amounts`) of all routers and links for the latest batch.
+        """Records the traffic of all routers and links for the latest batch.
 
         A batch may consist of several intervals; `last_interval` is the index of the last one that
         this measurement covers. `length_ns` is the time for which each run was measured; with None,
@@ -162,7 +162,7 @@ class RunTableBuffer:
         rounds = length_ns / 1e9 * len(run_records) / run_records[0].start_command.round_s
         batch = self._get_last_batch_number()
         self._loads.append(
-            loads.Measurement(run_records[0].cell, batch, last_interval, rounds, amounts)
+            loads.Measurement(run_records[0].cell, batch, last_interval, rounds, traffic)
         )
 
     def add_series(self, run: RunRecord, readings: Sequence[load_series.Reading]) -> None:
@@ -172,7 +172,7 @@ class RunTableBuffer:
             return
         batch = self._get_last_batch_number()
         self._series += load_series.make_rows(batch, readings, round_s)
-        complete = [reading for reading in readings if reading.amounts is not None]
+        complete = [reading for reading in readings if reading.traffic is not None]
         if complete and load_series.records_each_router(graph):
             columns = load_series.make_router_columns(batch, complete, round_s, graph)
             self._router_series.append(columns)
@@ -198,7 +198,7 @@ class RunTableBuffer:
         for period, row in zip(traffic.periods, self.batches[-len(traffic.periods) :], strict=True):
             rounds = row["rounds"]
             self._loads.append(
-                loads.Measurement(cell, row["batch"], period.last_interval, rounds, period.amounts)
+                loads.Measurement(cell, row["batch"], period.last_interval, rounds, period.traffic)
             )
             row["rounds"] = rounds / row["runs"]
 

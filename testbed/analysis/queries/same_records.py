@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import pandas as pd
 
-from testbed.records.tables import AMOUNTS, COLUMNS, RunTables
+from testbed.records.tables import COLUMNS, TRAFFIC_COLUMNS, RunTables
 
 VIRTUAL_TIME_TWIN_EXPERIMENT = "twins_skip"
 """The experiment that a validation simulates with the seeds of its runs on hosts."""
@@ -64,7 +64,7 @@ def _list_record_tables(tables: RunTables, run_on_hosts: pd.Series[int]) -> Iter
     for counts in tables.routers, tables.links:
         places = [name for name in ("router", "source", "target", "part") if name in counts]
         counts = counts.assign(run=counts["batch"].map(run_of_batch))
-        yield renumber(counts[["run", *places, *AMOUNTS]])
+        yield renumber(counts[["run", *places, *TRAFFIC_COLUMNS]])
     for series in tables.timeline, tables.router_timeline:
         yield renumber(series.assign(run=series["batch"].map(run_of_batch)).drop(columns="batch"))
     runs = tables.runs

@@ -54,18 +54,18 @@ class RouterReading:
         """The monotonic time of the reading."""
         self._router, self._names = router, names
         self._keys = b"".join(elements)
-        self._amounts = array("q", chain.from_iterable(elements.values()))
+        self._traffic = array("q", chain.from_iterable(elements.values()))
 
     @property
     def packets(self) -> int:
-        return sum(self._amounts[::2])
+        return sum(self._traffic[::2])
 
     @cached_property
     def counts(self) -> dict[int, list[Count]]:
         """The counts of each run."""
         rows: dict[int, list[tuple[str, str, int, int, int]]] = {}
-        keys, amounts = copies.parse_keys(self._keys), batched(self._amounts, 2, strict=True)
-        for (came, went, mark), (packets, size) in zip(keys, amounts, strict=True):
+        keys, traffic = copies.parse_keys(self._keys), batched(self._traffic, 2, strict=True)
+        for (came, went, mark), (packets, size) in zip(keys, traffic, strict=True):
             run, kind = divmod(mark, 256)
             rows.setdefault(run, []).append((came, went, kind, packets, size))
         return {

@@ -36,12 +36,12 @@ def make_counts(
     for came, went, kind, packets, size in rows:
         is_copy = came.startswith(_PREFIX)
         device = devices[int(came.removeprefix(_PREFIX)) - 1] if is_copy else came
-        amounts = sums.setdefault((device, went, kind), [0, 0, 0, 0])
-        amounts[0] += packets
-        amounts[1] += size
+        traffic = sums.setdefault((device, went, kind), [0, 0, 0, 0])
+        traffic[0] += packets
+        traffic[1] += size
         if is_copy:
-            amounts[2:] = packets, size
+            traffic[2:] = packets, size
     return [
-        Count(router, sides.get(came, came), sides.get(went, went), kind, *amounts)
-        for (came, went, kind), amounts in sorted(sums.items())
+        Count(router, sides.get(came, came), sides.get(went, went), kind, *traffic)
+        for (came, went, kind), traffic in sorted(sums.items())
     ]

@@ -22,8 +22,8 @@ lazy from topologies.graph import Graph
 class Reading(NamedTuple):
     time_ns: int
     totals: NDArray[np.int64]
-    """A row for each router, with six cumulative counts: the `ROUTER_AMOUNTS`, and the packets and
-    bytes that it contributes to the core's load."""
+    """A row for each router, with six cumulative counts: the `ROUTER_TRAFFIC_COLUMNS`, and the
+    packets and bytes that it contributes to the core's load."""
 
 
 @dataclass(frozen=True)
@@ -57,7 +57,7 @@ class Recorder:
         self._levels = {name: self._router_sums.levels[name] for name in names}
         self._rows = {name: row for row, name in enumerate(names)}
         self._places = [graph.places[name, name] for name in names]
-        """The row of each recorded router in `Load.amounts`."""
+        """The row of each recorded router in `Load.traffic`."""
         self._round_ns = self._interval_ns = round(round_s * 1e9)
         self._slack_ns = self._round_ns * load_series.get_slack_rounds(is_virtual=is_virtual)
         self._readings: list[Reading] = []
@@ -95,7 +95,7 @@ class Recorder:
 
     def _make_reading(self, time_ns: int, load: Load) -> Reading:
         totals = np.zeros((len(self._rows), 6), np.int64)
-        totals[:, :4] = self._router_sums.sum_amounts(load.amounts)[self._places]
+        totals[:, :4] = self._router_sums.sum_traffic(load.traffic)[self._places]
         for count in load.core:
             totals[self._rows[count.router], 4:] += count.packets, count.bytes
         return Reading(time_ns, totals)

@@ -48,7 +48,7 @@ class Measurement:
     """Pairs of a time on the agents' clock and the counts then. Empty if the counters could not
     tell this run from another."""
     counter_rows: Mapping[tuple[str, str], int]
-    """The row in `Load.amounts` of each link (sender, receiver) and router (name, name) that has a
+    """The row in `Load.traffic` of each link (sender, receiver) and router (name, name) that has a
     counter."""
     restarts: Sequence[Window]
     """The time spans in which a fault, such as a restart, delayed a node."""

@@ -15,7 +15,7 @@ lazy import pandas as pd
 lazy from testbed.live.measuring.recorder import Recording
 lazy from testbed.live.saving.measurement import Measurement
 lazy from testbed.records import load_series
-lazy from testbed.records.tables import ROUTER_AMOUNTS, RunTables
+lazy from testbed.records.tables import ROUTER_TRAFFIC_COLUMNS, RunTables
 
 
 def merge_recordings(
@@ -54,7 +54,7 @@ def _make_rows(gossip: int, recording: Recording) -> pd.DataFrame:
     times_ns = [reading.time_ns - start_ns for reading in recording.readings]
     totals = np.stack([reading.totals for reading in recording.readings])
     of_core = ["core_packets", "core_bytes"]
-    names = [*ROUTER_AMOUNTS, *of_core]
+    names = [*ROUTER_TRAFFIC_COLUMNS, *of_core]
     columns = load_series.subtract_totals(recording.levels, times_ns, totals, names)
     rows = pd.DataFrame({"gossip": gossip, **columns}).astype({"level": "Int64"})
     if not recording.has_core:

@@ -39,8 +39,8 @@ class Count:
 
     def select_unicast(self) -> Count:
         """Returns the count without the copies of IP multicasts."""
-        amounts = self.packets - self.multicast_packets, self.bytes - self.multicast_bytes
-        return Count(self.router, self.input, self.output, self.type, *amounts)
+        traffic = self.packets - self.multicast_packets, self.bytes - self.multicast_bytes
+        return Count(self.router, self.input, self.output, self.type, *traffic)
 
     def _resolve_side(self, graph: Graph, side: str) -> str:
         return (side == "up" and graph.router(self.router).parent) or side

@@ -101,12 +101,14 @@ class Workloads(RunTableBuffer):
             find_next_ns = partial(
                 load_series.find_next_reading_ns, round_s=run.start_command.round_s
             )
-            graph, sum_amounts = simulation.network.graph, None
+            graph, sum_by_place = simulation.network.graph, None
             if load_series.records_each_router(graph):
                 has_returns = bool(graph.detour_routers)
-                sum_amounts = partial(Traffic.amounts, graph=graph, data=(), with_own=has_returns)
+                sum_by_place = partial(
+                    Traffic.sum_by_place, graph=graph, data=(), with_own=has_returns
+                )
             traffic = simulation.paths.traffic
-            simulation.meter = Meter(traffic, run.start_ns, find_next_ns, sum_amounts)
+            simulation.meter = Meter(traffic, run.start_ns, find_next_ns, sum_by_place)
 
     def _finish_run(self, record: RunRecord, simulation: Simulation, quiet: bool = False) -> None:
         simulation.stop()
@@ -209,14 +211,14 @@ class Workloads(RunTableBuffer):
             self.add_batch([record], samples)
             readings = [*starmap(load_series.sum_counts, samples)]
             total = _sum_by_place(Traffic(), network.graph, cell)
-            readings[0] = readings[0]._replace(amounts=total)
+            readings[0] = readings[0]._replace(traffic=total)
             for first, last in pairwise(map(at_core.index, everywhere)):
                 for traffic in traffics[first + 1 : last]:
                     traffics[last].take(traffic)
-                amounts = _sum_by_place(traffics[last], network.graph, cell)
-                self.add_load([record], amounts, times_ns[last] - times_ns[first], last - 1)
-                total = total + amounts
-                readings[last] = readings[last]._replace(amounts=total)
+                by_place = _sum_by_place(traffics[last], network.graph, cell)
+                self.add_load([record], by_place, times_ns[last] - times_ns[first], last - 1)
+                total = total + by_place
+                readings[last] = readings[last]._replace(traffic=total)
             self.add_series(record, readings)
 
 
@@ -321,4 +323,4 @@ def _accumulate_core_counts(
 
 def _sum_by_place(traffic: Traffic, graph: Graph, cell: Cell) -> loads.TrafficCounts:
     with_own = not graph.cores or bool(graph.detour_routers)
-    return traffic.amounts(graph, loads.data_types(cell), with_own=with_own)
+    return traffic.sum_by_place(graph, loads.data_types(cell), with_own=with_own)

@@ -47,8 +47,8 @@ class HostCounters:
             if queue := self._advance_queue(now_ns, host):
                 self.add_backlog(host, len(queue), sum(size for _, _, size in queue))
         totals: Counter[tuple[NodeId, str]] = Counter()
-        for (host, direction, data), amounts in self._counts.items():
-            for unit, amount in zip(tcp_notes.UNITS, amounts, strict=True):
+        for (host, direction, data), traffic in self._counts.items():
+            for unit, amount in zip(tcp_notes.UNITS, traffic, strict=True):
                 totals[host, tcp_notes.format_note_name(direction, unit)] += amount
                 if data:
                     totals[host, tcp_notes.format_note_name(direction, unit, data=True)] += amount
@@ -65,6 +65,6 @@ class HostCounters:
     def _add_to_counts(
         self, host: NodeId, direction: str, data: bool, packets: int, size: int
     ) -> None:
-        amounts = self._counts[host, direction, data]
-        amounts[0] += packets
-        amounts[1] += size
+        traffic = self._counts[host, direction, data]
+        traffic[0] += packets
+        traffic[1] += size

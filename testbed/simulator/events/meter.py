@@ -12,7 +12,7 @@ class Meter:
     the datagrams since the last one.
 
     `find_next_ns` maps the time of a reading to that of the next one; both count from `start_ns`.
-    `sum_amounts` returns an array with the traffic of each router and link; with None, only the
+    `sum_by_place` returns an array with the traffic of each router and link; with None, only the
     core is read.
     """
 
@@ -21,26 +21,26 @@ class Meter:
         traffic: Traffic,
         start_ns: int,
         find_next_ns: Callable[[int], int],
-        sum_amounts: Callable[[Traffic], Any] | None,
+        sum_by_place: Callable[[Traffic], Any] | None,
     ) -> None:
         self._traffic, self._start_ns, self._find_next_ns = traffic, start_ns, find_next_ns
-        self._sum_amounts = sum_amounts
+        self._sum_by_place = sum_by_place
         self.total = Traffic()
-        self.readings = [(0, 0, 0, sum_amounts(self.total) if sum_amounts else None)]
-        """The time since `start_ns`, and the core's packets, its IP bytes and the amounts so
-        far."""
+        self.readings = [(0, 0, 0, sum_by_place(self.total) if sum_by_place else None)]
+        """The time since `start_ns`, and the core's packets, its IP bytes and the traffic of all
+        routers and links so far."""
         self.due_ns = start_ns + find_next_ns(0)
 
     def read(self, time_ns: int | None = None) -> None:
         """Adds the reading that is due, or with `time_ns` the one at the end of the run."""
-        _, packets, byte_count, amounts = self.readings[-1]
+        _, packets, byte_count, by_place = self.readings[-1]
         for (way, _, size), datagrams in self._traffic.items():
             if crossings := len(way.exits) - len(way.returns):
                 packets += crossings * datagrams
                 byte_count += crossings * datagrams * (size + HEADERS_BYTES)
-        if self._sum_amounts and self._traffic:
-            amounts = amounts + self._sum_amounts(self._traffic)
+        if self._sum_by_place and self._traffic:
+            by_place = by_place + self._sum_by_place(self._traffic)
         self.total.take(self._traffic)
         elapsed_ns = (self.due_ns if time_ns is None else time_ns) - self._start_ns
-        self.readings.append((elapsed_ns, packets, byte_count, amounts))
+        self.readings.append((elapsed_ns, packets, byte_count, by_place))
         self.due_ns = self._start_ns + self._find_next_ns(elapsed_ns)

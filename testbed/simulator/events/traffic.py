@@ -93,7 +93,7 @@ class Traffic(dict[tuple[Way, int, int], int]):
                 tally[kind, size] = tally.get((kind, size), 0) + added
         return found
 
-    def amounts(
+    def sum_by_place(
         self, graph: Graph, data: Container[int], *, with_own: bool = False
     ) -> npt.NDArray[np.int64]:
         """Returns the traffic of each router and link, with a row for each of `graph.places`: the
@@ -112,13 +112,13 @@ class Traffic(dict[tuple[Way, int, int], int]):
         packets = np.fromiter(self.values(), float)
         weights = packets, packets * (np.array(sizes) + HEADERS_BYTES)
         sums = [np.bincount(slots, each.repeat(lengths), 2 * len(graph.places)) for each in weights]
-        amounts = np.stack(sums, axis=1).reshape(-1, 4)
+        traffic = np.stack(sums, axis=1).reshape(-1, 4)
         if with_own:
             links = np.array([way.first_link for way in ways])
             own = [np.bincount(links, each * (links > 0), len(graph.places)) for each in weights]
-            amounts = np.column_stack([amounts, *own])
+            traffic = np.column_stack([traffic, *own])
             for (way, _, size), datagrams in self.items() if graph.detour_routers else ():
                 for router, *_ in way.returns:
-                    row = amounts[graph.numbers[router]]
+                    row = traffic[graph.numbers[router]]
                     row[4:] += datagrams, datagrams * (size + HEADERS_BYTES)
-        return amounts.astype(np.int64)
+        return traffic.astype(np.int64)

@@ -83,7 +83,7 @@ def test_multicasts_follow_the_spanning_tree_as_in_the_simulator():
         bench.members.listen()
         assert bench.list_errors() == []
         counted = on_links(bench.counters, graph)
-    simulated = zip(graph.places, paths.traffic.amounts(graph, {1})[:, 0], strict=True)
+    simulated = zip(graph.places, paths.traffic.sum_by_place(graph, {1})[:, 0], strict=True)
     assert counted == {(a, b): packets for (a, b), packets in simulated if a != b and packets}
     assert {graph.link(*way) for way in counted} == {link for link in graph.links if link.in_tree}
 
@@ -172,6 +172,6 @@ def test_the_kernel_follows_the_simulator_while_links_go_down_and_up(graph):
             for a, b in pairs:
                 paths[graph.sender_group[a] * network.columns + paths.column[b]].carry(a, b, 1, 8)
             counts = [count for router in graph.numbers for count in bench.counters.read(router)]
-            simulated = paths.traffic.amounts(graph, (), with_own=True)
+            simulated = paths.traffic.sum_by_place(graph, (), with_own=True)
             assert (sum_traffic_counts(graph, counts, (), with_own=True) == simulated).all()
         detours.close()

@@ -21,7 +21,7 @@ from testbed.analysis.queries import cell_conditions, networks, outcomes, progra
 from testbed.analysis.queries.by_run import get_run_column
 from testbed.analysis.queries.load import added_load, backlog, single_runs, tcp_counts
 from testbed.analysis.queries.load.link_utilization import ETHERNET_BYTES, IP_AND_UDP_BYTES
-from testbed.records.tables import AMOUNTS, RunTables, cached_frame
+from testbed.records.tables import TRAFFIC_COLUMNS, RunTables, cached_frame
 from topologies.model.elements import format_link_label
 
 Kind = Literal["router", "link"]
@@ -63,7 +63,7 @@ class CellLoad:
     def values(self, column: str) -> Floats:
         """Returns the numbers in a column, for each measurement and each router or link."""
         numbers: Floats = self.table[column].to_numpy()[self.rows].astype(float)
-        return numbers * self.carried if column in AMOUNTS else numbers
+        return numbers * self.carried if column in TRAFFIC_COLUMNS else numbers
 
     def backlog_bytes(self) -> Floats:
         """Returns, for each router or link, the mean bytes of a run that still waited at the
@@ -248,20 +248,20 @@ def _sum_access_datagrams(
     data = streams.carry_data(tables, events["type"])
     waiting = backlog.compute_host_backlogs(tables)
     waiting = waiting[waiting["run"].isin(runs["run"])]
-    for unit, amounts in (("packets", packets), ("bytes", size)):
-        handed = np.bincount(rows, amounts, len(frame))
+    for unit, traffic in (("packets", packets), ("bytes", size)):
+        handed = np.bincount(rows, traffic, len(frame))
         left = np.bincount(2 * waiting["host"].to_numpy(int), waiting[unit], len(frame))
         frame[unit], frame[f"backlog_{unit}"] = handed - left, left / len(runs)
         carried = 1 - left / np.maximum(handed, 1)
-        frame[f"data_{unit}"] = np.bincount(rows, amounts * data, len(frame)) * carried
-        frame[f"control_{unit}"] = np.bincount(rows, amounts * ~data, len(frame)) * carried
+        frame[f"data_{unit}"] = np.bincount(rows, traffic * data, len(frame)) * carried
+        frame[f"control_{unit}"] = np.bincount(rows, traffic * ~data, len(frame)) * carried
     return frame
 
 
 @cached_frame
 def _tabulate_mean_loads(tables: RunTables, kind: Kind) -> pd.DataFrame:
     cells = tables.runs.drop_duplicates("cell").set_index("cell")
-    columns = ["cell", "protocol", "nodes", *_NAMES[kind], *_RATES, *AMOUNTS, *_LATER]
+    columns = ["cell", "protocol", "nodes", *_NAMES[kind], *_RATES, *TRAFFIC_COLUMNS, *_LATER]
     frames = []
     for load in read_cell_loads(tables, kind):
         values = [
@@ -269,7 +269,7 @@ def _tabulate_mean_loads(tables: RunTables, kind: Kind) -> pd.DataFrame:
             *map(load.names, _NAMES[kind]),
             *(_average_rates(load.per_round(name)) for name in ("packets", "bytes")),
             load.values("packets").sum(axis=0) / load.runs,
-            *(load.values(name).sum(axis=0) for name in AMOUNTS),
+            *(load.values(name).sum(axis=0) for name in TRAFFIC_COLUMNS),
             load._get_cost_counts("packets").sum(axis=0) / (np.sum(load.multicasts) or np.nan),
             load.backlog_bytes(),
         ]

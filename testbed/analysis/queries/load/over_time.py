@@ -15,7 +15,7 @@ from testbed.analysis.queries.load import independent_runs
 from testbed.analysis.stats import estimates
 from testbed.errors import UsageError
 from testbed.records import load_series
-from testbed.records.tables import ROUTER_AMOUNTS, RunTables, cached_frame
+from testbed.records.tables import ROUTER_TRAFFIC_COLUMNS, RunTables, cached_frame
 
 Floats = npt.NDArray[np.float64]
 
@@ -40,8 +40,8 @@ def sum_load(rows: pd.DataFrame, keys: Sequence[str], group: RouterSet | None) -
         rows = rows[rows["router"].isin(group.routers)]
         if rows["router"].nunique() < len(group.routers):
             rows = rows[:0]
-    amounts = rows[[*keys]].assign(packets=rows[f"{prefix}packets"], bytes=rows[f"{prefix}bytes"])
-    return amounts.dropna().groupby([*keys], as_index=False).sum()
+    traffic = rows[[*keys]].assign(packets=rows[f"{prefix}packets"], bytes=rows[f"{prefix}bytes"])
+    return traffic.dropna().groupby([*keys], as_index=False).sum()
 
 
 @cached_frame
@@ -50,7 +50,7 @@ def tabulate_intervals(tables: RunTables, *, of_routers: bool = False) -> pd.Dat
     concurrent runs of an external program are counted together, and have the number of the first
     one."""
     rows = tables.router_timeline if of_routers else tables.timeline
-    amounts = ROUTER_AMOUNTS if of_routers else ("core_packets", "core_bytes")
+    traffic_columns = ROUTER_TRAFFIC_COLUMNS if of_routers else ("core_packets", "core_bytes")
     batches = tables.batches.drop_duplicates("batch").set_index("batch")
     batches = batches.reindex(index=rows["batch"], columns=["first_run", "voided"])
     runs = tables.runs.set_index("run").reindex(batches["first_run"])
@@ -63,7 +63,7 @@ def tabulate_intervals(tables: RunTables, *, of_routers: bool = False) -> pd.Dat
             "time_s": time_s,
             "duration_s": rows["duration_ns"].to_numpy(float) / 1e9,
             **({"router": rows["router"].array} if of_routers else {}),
-            **{name: rows[name].to_numpy(int) for name in amounts},
+            **{name: rows[name].to_numpy(int) for name in traffic_columns},
             "voided": batches["voided"].to_numpy(bool),
         }
     )
@@ -122,8 +122,8 @@ class Series:
         length_s, rates = self.edges_s[1] - self.edges_s[0], {}
         by_run = self.intervals.groupby("run")
         for run, round_s in self.rounds_s.items():
-            amounts = _resample(by_run.get_group(run), column, self.edges_s)
-            rates[run] = amounts / length_s * (round_s if per_round else 1)
+            traffic = _resample(by_run.get_group(run), column, self.edges_s)
+            rates[run] = traffic / length_s * (round_s if per_round else 1)
         rows = []
         for time_s, values in zip(self.edges_s, np.transpose([*rates.values()]), strict=False):
             samples = independent_runs.merge_draws(self.tables, [*rates], values)

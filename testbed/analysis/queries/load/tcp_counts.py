@@ -39,12 +39,12 @@ def sum_access_link_traffic(tables: RunTables, runs: pd.Series[int], hosts: int)
     events = tables.events[(tables.events["event"] == "note") & tables.events["run"].isin(runs)]
 
     def sum_notes(unit: str, *directions: str, data: bool = False) -> pd.Series[float]:
-        amounts = pd.Series(0.0, range(2 * hosts))
+        traffic = pd.Series(0.0, range(2 * hosts))
         for row, direction in enumerate(directions):
             counts = notes.named(events, tcp_notes.format_note_name(direction, unit, data=data))
             sums = counts["value"].groupby(2 * counts["host"].astype(int) + row).sum()
-            amounts = amounts.add(sums, fill_value=0)
-        return amounts
+            traffic = traffic.add(sums, fill_value=0)
+        return traffic
 
     frame, both = pd.DataFrame(), (tcp_notes.SENT, tcp_notes.RECEIVED)
     for unit in tcp_notes.UNITS:

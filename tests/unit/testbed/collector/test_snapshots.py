@@ -21,7 +21,7 @@ def test_the_totals_are_the_load_without_a_run() -> None:
 def test_routers_and_links_have_their_data_and_control_packets() -> None:
     load = Load(make_snapshot({1: cross(3) + cross(4, CONTROL)}), 1, {DATA})
     crossed, nothing = [3, 300, 4, 400, 0, 0], [0] * 6
-    assert dict(zip(GRAPH.places, load.amounts.tolist(), strict=True)) == {
+    assert dict(zip(GRAPH.places, load.traffic.tolist(), strict=True)) == {
         ("r0", "r0"): crossed,
         ("r1", "r1"): crossed,
         ("r2", "r2"): crossed,

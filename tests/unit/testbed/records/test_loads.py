@@ -156,7 +156,7 @@ def test_a_network_without_a_core_has_the_own_packets_of_its_links() -> None:
 def test_returns_to_the_core_are_missing_for_a_router_that_cannot_count_them() -> None:
     cell = make_cell("leaf_spine")
     measured = measure(cell, 6)
-    measured.amounts[1:3, 4:] = [[0], [-1]]
+    measured.traffic[1:3, 4:] = [[0], [-1]]
     routers = loads.make_tables([measured])["routers"]
     returned = routers[["returned_packets", "returned_bytes"]][:4]
     np.testing.assert_equal(returned.to_numpy(), [[5, 6], [0, 0], [math.nan] * 2, [35, 36]])

@@ -72,9 +72,9 @@ def test_counters_simulator_prediction_and_line_agree_with_a_count_by_hand(seed)
     for a, b in by_pair:
         paths[graph.sender_group[a] * paths.network.columns + paths.column[b]].carry(a, b, 1, 8)
     assert sum(each.packets[1] for each in paths.crossings.values()) == expected
-    simulated = paths.traffic.amounts(graph, {1}, with_own=True)
+    simulated = paths.traffic.sum_by_place(graph, {1}, with_own=True)
     assert (simulated == sum_traffic_counts(graph, counts, {1}, with_own=True)).all()
-    parts = RouterSums(graph).sum_amounts(simulated)[:, 2]
+    parts = RouterSums(graph).sum_traffic(simulated)[:, 2]
     # Unlike the core's load, that of level 0 includes the packets within a core router's subnet.
     local = [(a, b) for a, b in by_pair if graph.host(a).subnet == graph.host(b).subnet]
     added = sum(not graph.cores.isdisjoint(graph.path(*pair)) for pair in local)
@@ -144,5 +144,5 @@ def test_only_the_unicast_part_of_a_count_returns_to_the_core():
     rows = [("eth0", "eth1", 1, 2, 80), (copies.name_input(1), "eth1", 1, 3, 300)]
     counts = copies.make_counts("a", sides, rows)
     assert select_leaving_core(graph, counts) == [Count("a", "hub1", "hub2", 1, -2, -80)]
-    amounts = sum_traffic_counts(graph, counts, {1}, with_own=True)
-    assert amounts[graph.numbers["a"]].tolist() == [5, 380, 0, 0, 2, 80]
+    traffic = sum_traffic_counts(graph, counts, {1}, with_own=True)
+    assert traffic[graph.numbers["a"]].tolist() == [5, 380, 0, 0, 2, 80]

@@ -16,8 +16,8 @@ GRAPH = catalog.build("hierarchy", branches="2x2", hosts=4)
 
 
 def make_load(graph: Graph, packets: int) -> SimpleNamespace:
-    amounts = np.full((len(graph.places), 6), packets)
-    return SimpleNamespace(core=[Count("r0", "r1", "r2", 1, packets, packets)], amounts=amounts)
+    traffic = np.full((len(graph.places), 6), packets)
+    return SimpleNamespace(core=[Count("r0", "r1", "r2", 1, packets, packets)], traffic=traffic)
 
 
 @pytest.mark.parametrize(("rounds", "length"), [(250, 1), (252, 2), (4000, 16)])

@@ -118,7 +118,7 @@ def test_a_switched_lan_has_no_router_inside() -> None:
     network = Network(two_subnets.build(hosts=4, lan="switched"))
     paths = Paths(network, 1)
     paths[0].carry(0, 1, 0x90, 100)
-    assert not paths.traffic.amounts(network.graph, ()).any()
+    assert not paths.traffic.sum_by_place(network.graph, ()).any()
 
 
 def test_views_are_the_graphs_nested_groups() -> None:
