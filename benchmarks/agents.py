@@ -57,7 +57,7 @@ def ours(kind: str, agents: int, round_s: float, fan_out: int, seconds: float) -
         graph = two_subnets.build(hosts=agents)
         with Session(graph, ["push"], folder, agents=kind) as session:
             start_ns = session.start([start_command])
-            crew = [*session.fleet.pids.values()]
+            crew = [*session.host_processes.pids.values()]
             cost = cost_of(crew, start_ns / 1e9, seconds, session.wait_until)
             session.stop([1])
             report = session.finish()

@@ -45,7 +45,7 @@ class Collector:
                 totals += session.counters.read(router)
             if session.run_counters:
                 by_run[router] = session.run_counters.take_reading(router)
-                if not session.virtual_time_fleet:
+                if not session.virtual_clock_driver:
                     times_ns[router] = by_run[router].time_ns
         for switch in self._switches:
             totals += switch.read()

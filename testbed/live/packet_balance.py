@@ -367,8 +367,8 @@ class PacketBalance:
             reading.overflows += udp["RcvbufErrors"]
             reading.all_sent += udp["OutDatagrams"]
         # In virtual time, the agents' driver holds the packets that links are delaying.
-        if virtual_time_driver := self._session.virtual_time_fleet:
-            in_flight["the network", _IN_FLIGHT] += virtual_time_driver.held
+        if driver := self._session.virtual_clock_driver:
+            in_flight["the network", _IN_FLIGHT] += driver.held
         return reading
 
 

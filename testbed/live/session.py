@@ -142,7 +142,9 @@ class LiveSession(Session):
             for name, netns in zip(self._host_names, self._namespaces, strict=True):
                 setns(netns, CLONE_NEWNET)
                 # In virtual time, the agents have read every datagram before the clock stops.
-                waiting = 0 if self.virtual_time_fleet else kernel_counts.count_waiting_bytes(PORT)
+                waiting = (
+                    0 if self.virtual_clock_driver else kernel_counts.count_waiting_bytes(PORT)
+                )
                 hosts[name] = snmp.read_protocols("Ip", "Udp"), waiting
         return hosts
 

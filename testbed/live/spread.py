@@ -72,7 +72,7 @@ class Rumor:
     def estimate_omitted_delay(self) -> virtual_time.OmittedDelay:
         """Returns by how much the arrivals may be too early, because virtual time ignores rates."""
         session, run = self.monitor.session, self.run
-        if not (session.virtual_time_fleet and virtual_time.has_rates(session.graph)):
+        if not (session.virtual_clock_driver and virtual_time.has_rates(session.graph)):
             return virtual_time.OmittedDelay(0, {})
         last = self.take_last_sample()
         if self._omitted is None or self._omitted[0] is not last:

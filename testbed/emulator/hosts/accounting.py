@@ -16,7 +16,7 @@ from testbed.emulator.counters.program_ports import LoopbackCounters, PortCounte
 from testbed.emulator.counters.routers import Counters
 from testbed.emulator.hosts import kernel_counts
 from testbed.emulator.hosts.fault_rules import FaultDrops
-from testbed.emulator.hosts.fleet import Fleet
+from testbed.emulator.hosts.host_processes import HostProcesses
 from testbed.emulator.hosts.quiescence import QuiescenceWait
 from testbed.emulator.network import Network
 from testbed.emulator.routing import neighbour_tables
@@ -53,7 +53,7 @@ class Accounting:
         self,
         net: Network,
         graph: Graph,
-        fleet: Fleet,
+        processes: HostProcesses,
         unplanned_loss: UnplannedLoss,
         *,
         counters: Counters,
@@ -66,17 +66,13 @@ class Accounting:
         listen: Callable[[float], None],
         wait_until: Callable[[float], None],
     ) -> None:
-        """`fleet` controls the processes that run the agents or external programs. It
-        `is_silent_between_runs` with agents, but not with programs, which may send at any time.
-
-        `death_counts` says how often each node's agent was killed, and `active_runs` holds the runs
-        in progress; the caller updates both. `read_fault_drops` returns the counts of packets that
-        faults have dropped. `listen` and `wait_until` receive the agents' reports during waits, so
-        that no agent blocks.
-        """
+        """`death_counts` says how often each node's agent was killed, and `active_runs` holds the
+        runs in progress; the caller updates both. `read_fault_drops` returns the counts of packets
+        that faults have dropped. `listen` and `wait_until` receive the agents' reports during
+        waits, so that no agent blocks."""
         self._net = net
         self._graph = graph
-        self._fleet = fleet
+        self._processes = processes
         self._unplanned_loss = unplanned_loss
         self._counters = counters
         self._shaping = shaping
@@ -105,7 +101,7 @@ class Accounting:
     def mark_losses(self) -> None:
         """Starts a new period for counting unplanned packet loss, and records any such loss so far
         as an error."""
-        if self._fleet.is_silent_between_runs:
+        if self._processes.is_silent_between_runs:
             self.drain()
             self._unplanned_loss.mark_losses(self.read_kernel_counts(), self._death_counts)
         self._shaping.late_ms()  # resets the record of how late the links delivered packets
@@ -121,7 +117,7 @@ class Accounting:
         """Ignores the unplanned loss since `mark_losses`, because the runs since then are
         discarded."""
         # Programs never stop sending, so there is no idle moment from which to count.
-        if not self._fleet.is_silent_between_runs:
+        if not self._processes.is_silent_between_runs:
             return
         self.drain()
         self._drain_error = self._drain_error_at_mark
@@ -131,7 +127,7 @@ class Accounting:
     def mark_links_up(self) -> None:
         """Records that no fault holds a link down any more, so that further loss on those links
         counts as unplanned. `unplugged` has the hosts and routers at the ends of those links."""
-        if self._unplanned_loss.unplugged and self._fleet.is_silent_between_runs:
+        if self._unplanned_loss.unplugged and self._processes.is_silent_between_runs:
             self.drain()
             self._unplanned_loss.mark_losses(self.read_kernel_counts(), self._death_counts)
             self._unplanned_loss.unplugged.clear()
@@ -198,10 +194,10 @@ class Accounting:
         """Pauses the external programs, which never stop sending, and returns the kernel's counts
         once the network is idle."""
         all_nodes = range(self._graph.nodes)
-        self._fleet.signal(all_nodes, signal.SIGSTOP)
+        self._processes.signal(all_nodes, signal.SIGSTOP)
         self.drain()
         final_counts = self.read_kernel_counts()
-        self._fleet.signal(all_nodes, signal.SIGCONT)
+        self._processes.signal(all_nodes, signal.SIGCONT)
         return final_counts
 
     def read_kernel_counts(self) -> KernelCounts:
@@ -229,6 +225,6 @@ class Accounting:
             counts := kernel_counts.count_datagrams(self._net, self._graph),
         ):
             self._wait_until(time.monotonic() + DRAIN_STEP_S)
-        if self._fleet.is_silent_between_runs and not (self._active_runs or quiescence.error):
+        if self._processes.is_silent_between_runs and not (self._active_runs or quiescence.error):
             self._counts_when_idle = counts
         self._drain_error = self._drain_error or quiescence.error

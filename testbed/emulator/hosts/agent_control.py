@@ -1,8 +1,8 @@
 """Sends commands to a session's agents, reads their reports, and restarts agents that die.
 
 A `Session` controls the agents of one network. It delegates to the methods of the same name here,
-and documents them. The `Fleet` is the set of processes that run the agents. Commands and reports
-are dictionaries: the key "do" holds a command's type, and "is" holds a report's type.
+and documents them. Commands and reports are dictionaries: the key "do" holds a command's type, and
+"is" holds a report's type.
 """
 
 import json
@@ -16,8 +16,13 @@ from typing import Any
 
 from agents.runtime.activity import Activity
 from testbed.emulator.hosts import kernel_counts
-from testbed.emulator.hosts.fleet import Death, Fleet, check_trace_space, last_log_line
 from testbed.emulator.hosts.hang_detector import EXIT, POLL_INTERVAL_S, SKIP, HangDetector
+from testbed.emulator.hosts.host_processes import (
+    Death,
+    HostProcesses,
+    check_trace_space,
+    last_log_line,
+)
 from testbed.emulator.hosts.program_findings import ProgramFindings
 from testbed.emulator.hosts.skip_command import Skip
 from testbed.errors import TestbedError
@@ -51,7 +56,7 @@ class AgentControl:
 
     def __init__(
         self,
-        fleet: Fleet,
+        processes: HostProcesses,
         host_names: Sequence[str],
         namespaces: Sequence[int],
         trace: Path,
@@ -69,7 +74,7 @@ class AgentControl:
         report that a node has received a multicast. `findings` collects the problems that are
         detected in an external `program`. `has_skipping_clock` means that the agents run in virtual
         time."""
-        self._fleet = fleet
+        self._processes = processes
         self._host_names = host_names
         self._namespaces = namespaces
         self._trace = trace
@@ -136,13 +141,15 @@ class AgentControl:
         for run in runs:
             self.active_runs.pop(run, None)
             self.activity.pop(run, None)
-        self._hang_detector.expect_confirmations(self._fleet.pids, runs, time.monotonic())
+        self._hang_detector.expect_confirmations(self._processes.pids, runs, time.monotonic())
         self.send({"do": "stop", "runs": list(runs)})
 
     def await_stop(self, run: int) -> None:
         """Waits until all agents that are not paused have confirmed the end of a run."""
         deadline_s = time.monotonic() + STOP_TIMEOUT_S
-        for process in [each for each in self._fleet.pids if each not in self._fleet.paused]:
+        for process in [
+            each for each in self._processes.pids if each not in self._processes.paused
+        ]:
             while (
                 self._hang_detector.is_unconfirmed(process, run) and time.monotonic() < deadline_s
             ):
@@ -152,7 +159,7 @@ class AgentControl:
         """Tells the agents to advance virtual time, and waits until they have. Calls `meanwhile`
         repeatedly during a long wait."""
         self.await_restarts()  # restarted agents must get their commands before the clock moves
-        (process,) = self._fleet.pids
+        (process,) = self._processes.pids
         self._hang_detector.expect_confirmations([process], [SKIP], time.monotonic())
         self.send({"do": "skip", "skip": skip._asdict()})
         self.listen(POLL_INTERVAL_S)
@@ -188,7 +195,7 @@ class AgentControl:
     def kill(self, nodes: Sequence[int]) -> None:
         self._killed_by_fault |= set(nodes)
         earlier_death_counts = {node: self.death_counts.get(node, 0) for node in nodes}
-        self._fleet.signal(nodes, signal.SIGKILL)
+        self._processes.signal(nodes, signal.SIGKILL)
         self._wait_for_nodes(
             "end",
             lambda: {
@@ -227,7 +234,7 @@ class AgentControl:
         """Sends all agents the command to exit, and waits until they have."""
         self._is_shutting_down = True
         live_nodes = set(range(len(self._host_names))) - self._killed_by_fault
-        self._hang_detector.expect_confirmations(self._fleet.pids, [EXIT], time.monotonic())
+        self._hang_detector.expect_confirmations(self._processes.pids, [EXIT], time.monotonic())
         self.send({"do": "exit"})
         self._wait_for_nodes("exit", lambda: live_nodes - self._exited_nodes)
 
@@ -235,7 +242,7 @@ class AgentControl:
         for node in nodes:
             self._failed_to_start.pop(node, None)
         self._missed_runs |= {node: set(self.active_runs) for node in nodes}
-        self._fleet.spawn([(node, self._namespaces[node]) for node in nodes], self._nice)
+        self._processes.spawn([(node, self._namespaces[node]) for node in nodes], self._nice)
 
     def _wait_for_nodes(self, action: str, get_missing_nodes: Callable[[], set[int]]) -> None:
         """Waits until `get_missing_nodes` returns an empty set, and receives reports meanwhile.
@@ -276,19 +283,19 @@ class AgentControl:
     def send(self, command: dict[str, Any], nodes: Sequence[int] | None = None) -> None:
         """Sends a command to some agents, or to all if `nodes` is None."""
         # If the queue is full, the agent is busy, or waits until we read its reports.
-        self._fleet.send(command, nodes, lambda: self.listen(0.001))
+        self._processes.send(command, nodes, lambda: self.listen(0.001))
 
     def listen(self, timeout_s: float) -> None:
         """Handles the pending reports and deaths of agents. Waits up to `timeout_s` for the first
         one."""
-        for process in self._hang_detector.poll(self._fleet, time.monotonic()):
-            self._fleet.end(process)
+        for process in self._hang_detector.poll(self._processes, time.monotonic()):
+            self._processes.end(process)
         poll = select.poll()
-        for descriptor in self._fleet.report_descriptors():
+        for descriptor in self._processes.report_descriptors():
             poll.register(descriptor, select.POLLIN)
         if not poll.poll(timeout_s * 1e3):
             return
-        for report in self._fleet.reports():
+        for report in self._processes.reports():
             kind = report["is"]
             if kind == "infected":
                 self._on_infection(report)
@@ -304,7 +311,7 @@ class AgentControl:
                 self.ready_nodes.add(report["node"])
                 self._restore_state(report["node"])
             elif kind == "stopped":
-                process = self._fleet.process_of(report["node"])
+                process = self._processes.process_of(report["node"])
                 self._hang_detector.note_confirmation(process, report["run"], time.monotonic())
             elif kind == "exited":
                 self._exited_nodes.add(report["node"])
@@ -321,7 +328,7 @@ class AgentControl:
                     self._death_reasons.append(reason)
                 else:
                     self._run_errors.append((report["run"], reason))
-        for death in self._fleet.deaths():
+        for death in self._processes.deaths():
             if self._is_shutting_down and death.status == 0:
                 self._exited_nodes |= {*death.nodes}
             elif not self._exited_nodes.issuperset(death.nodes):
@@ -330,7 +337,7 @@ class AgentControl:
     def _handle_death(self, death: Death) -> None:
         """Records the death of agents. If no fault killed them and more runs will follow, restarts
         them."""
-        process = self._fleet.process_of(death.nodes[0])
+        process = self._processes.process_of(death.nodes[0])
         for node in death.nodes:
             self.death_counts[node] = self.death_counts.get(node, 0) + 1
         for activity in self.activity.values():
@@ -368,7 +375,7 @@ class AgentControl:
 
     def _count_overflows(self, process: int) -> int:
         """Counts the datagrams that were dropped at the full sockets of one process's agents."""
-        nodes = self._fleet.nodes_of(process)
+        nodes = self._processes.nodes_of(process)
         return sum(kernel_counts.count_overflows(self._namespaces[node]) for node in nodes)
 
     def _restore_state(self, node: int) -> None:

@@ -94,7 +94,7 @@ class FaultInjector:
         # `effect.on` names the target of a step. Only links and paths need firewall rules.
         if any(step.effect and step.effect.on in ("link", "path") for step in timeline.steps):
             ratios = [fault.loss_ratio or 0.0 for fault in faults]
-            is_hashed = bool(session.virtual_time_fleet) and hashed_loss.check_hash(ratios)
+            is_hashed = bool(session.virtual_clock_driver) and hashed_loss.check_hash(ratios)
             session.rules.install(faults, timeline, is_hashed=is_hashed)
         if timeline.steps:
             # Detours are the routes that avoid failed links.
@@ -194,7 +194,7 @@ class FaultInjector:
                 self._execute_step(step, numbers, router_links)
             # In virtual time, the next step may change the routers at once, so the agents must
             # finish this one first.
-            if self._session.virtual_time_fleet:
+            if self._session.virtual_clock_driver:
                 self._session.await_commands()
             self._record_step(step, numbers, began_ns)
 
@@ -277,11 +277,10 @@ class FaultInjector:
         for node in nodes:
             self._catching_up.pop(node, None)
             self._overflows_before_pause.setdefault(node, self._count_overflows(node))
-        # The fleet is the set of processes that run the agents.
-        self._session.fleet.signal(nodes, signal.SIGSTOP)
+        self._session.host_processes.signal(nodes, signal.SIGSTOP)
 
     def _resume(self, nodes: Sequence[int]) -> None:
-        self._session.fleet.signal(nodes, signal.SIGCONT)
+        self._session.host_processes.signal(nodes, signal.SIGCONT)
         self._catching_up |= dict.fromkeys(nodes, self._excuse_lateness(nodes))
 
     def _excuse_overflows(self, nodes: Iterable[int]) -> None:

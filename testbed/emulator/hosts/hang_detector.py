@@ -3,14 +3,14 @@
 Agents that a fault has paused are ignored. The process of a hung agent must be killed, so that a
 new one can replace it. Each process confirms the end of each run. If it dies, the runs that it has
 not confirmed are void, even if they seemed to be over. Processes are identified by their number in
-the `Fleet`, which is the set of processes that run one network's agents.
+`HostProcesses`.
 """
 
 from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 from typing import NamedTuple
 
-from testbed.emulator.hosts.fleet import Fleet
+from testbed.emulator.hosts.host_processes import HostProcesses
 from testbed.experiment.plan.void_reasons import STOPPED, VoidReason
 
 STATES = {
@@ -98,15 +98,17 @@ class HangDetector:
         stopped = self._stopped.pop(process, None)
         return 0 if stopped is None else self._count_overflows(process) - stopped.overflows
 
-    def poll(self, fleet: Fleet, now_s: float) -> list[int]:
+    def poll(self, processes: HostProcesses, now_s: float) -> list[int]:
         """Returns the processes that have newly been found hung, and must be killed. Calls within
         the polling interval return an empty list."""
         if now_s < self._next_poll_s:
             return []
-        self._next_poll_s = now_s + POLL_INTERVAL_S + POLL_INTERVAL_PER_PROCESS_S * len(fleet.pids)
+        self._next_poll_s = (
+            now_s + POLL_INTERVAL_S + POLL_INTERVAL_PER_PROCESS_S * len(processes.pids)
+        )
         hung = []
-        for process, pid in fleet.pids.items():
-            if process in fleet.paused:  # a fault has paused it
+        for process, pid in processes.pids.items():
+            if process in processes.paused:  # a fault has paused it
                 self._last_report_s[process] = now_s
             elif process not in self.ended and (
                 symptom := self._diagnose_hang(process, pid, now_s)

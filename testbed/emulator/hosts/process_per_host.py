@@ -4,13 +4,13 @@ from collections.abc import Iterator, Sequence
 from signal import SIGKILL, SIGSTOP
 from typing import Any
 
-from testbed.emulator.hosts.fleet import Death
+from testbed.emulator.hosts.host_processes import Death
 from testbed.emulator.hosts.shared_processes import SharedProcesses
 
 
 class ProcessPerHost(SharedProcesses):
-    """Manages the agents' processes (the `Fleet` interface), with one process per node. A process
-    is identified by the number of its node."""
+    """Manages the agents' processes (the `HostProcesses` interface), with one process per node. A
+    process is identified by the number of its node."""
 
     LEAD_S = 0.15
     LEAD_PER_NODE_S = 0.001

@@ -2,8 +2,7 @@
 
 Each process executes `agents.runtime.shared_process`.
 
-Nodes are assigned to the processes round-robin, so that each process has a part of every subnet. A
-*fleet* is the set of processes that run the agents; `fleet.Fleet` documents its methods.
+Nodes are assigned to the processes round-robin, so that each process has a part of every subnet.
 """
 
 import json
@@ -24,7 +23,7 @@ from agents import opened_files
 from agents.address_table import AddressTable
 from agents.runtime import launcher
 from testbed import machine, process_exit
-from testbed.emulator.hosts.fleet import MAX_NODES_PER_SPAWN, Death
+from testbed.emulator.hosts.host_processes import MAX_NODES_PER_SPAWN, Death
 from testbed.errors import TestbedError
 
 REPORT_BYTES = 1 << 18
@@ -127,7 +126,8 @@ def _start_process(command: Sequence[str], **options: Any) -> subprocess.Popen[b
 
 
 class SharedProcesses:
-    """A `Fleet` that runs all agents of a network in one or two processes per core."""
+    """Runs all agents of a network in one or two processes per core. `HostProcesses` documents the
+    methods."""
 
     LEAD_S = 0.1
     """The minimum time between a start command and the start of its runs."""

@@ -59,7 +59,9 @@ class LoadMeter:
     def _schedule_reading(self, after_ns: int) -> None:
         assert self._series_run is not None
         start_ns, round_s = self._series_run.start_ns, self._series_run.start_command.round_s
-        ahead_ns = 0 if self._session.virtual_time_fleet else _READ_AHEAD_NS + self._reading_cpu_ns
+        ahead_ns = (
+            0 if self._session.virtual_clock_driver else _READ_AHEAD_NS + self._reading_cpu_ns
+        )
         next_ns = load_series.find_next_reading_ns(after_ns + ahead_ns - start_ns, round_s)
         self.due_ns = start_ns + next_ns - ahead_ns
 
@@ -72,7 +74,7 @@ class LoadMeter:
         began_ns = time.thread_time_ns()
         all_routers = load_series.records_each_router(self._session.graph)
         self._pending.append(self.collector.read(all_routers=all_routers))
-        if not self._session.virtual_time_fleet:
+        if not self._session.virtual_clock_driver:
             self._reading_cpu_ns = time.thread_time_ns() - began_ns
         self._schedule_reading(now_ns + (1 + _PAUSE_FACTOR) * self._reading_cpu_ns)
 
@@ -157,7 +159,7 @@ class LoadMeter:
             # Agents send only during their run. Its last interval gets the packets that were
             # still in flight at its end.
             last_ns = run.stop_ns - run.start_ns
-            if self._session.virtual_time_fleet or not run.start_command.warm_up_s:
+            if self._session.virtual_clock_driver or not run.start_command.warm_up_s:
                 first_ns = 0
         first, last = self._sum_load(first_ns, before), self._sum_load(last_ns, after)
         self._tables.add_series(run, [first, *between, last])

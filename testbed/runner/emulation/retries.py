@@ -25,7 +25,7 @@ from math import ceil
 import pandas as pd
 
 from testbed.emulator.hosts.session import Session
-from testbed.emulator.hosts.skipping_fleet import DELIVERED_TOO_LATE
+from testbed.emulator.hosts.virtual_clock_hosts import DELIVERED_TOO_LATE
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan import saturation, virtual_time
 from testbed.experiment.plan.link_state import find_fixed_concurrency
@@ -95,12 +95,12 @@ class Retries:
         arrived after it had been counted as lost. The count of unexplained packet losses is not
         reset here, because saving the previous cell has already reset it."""
         session = self._session
-        # `virtual_time_fleet` runs the agents. Its `failure`, which the session exposes
-        # as `skip_failure`, is `DELIVERED_TOO_LATE` after such a datagram.
-        assert session.virtual_time_fleet is not None
+        # The driver's `failure`, which the session exposes as `skip_failure`, is
+        # `DELIVERED_TOO_LATE` after such a datagram.
+        assert session.virtual_clock_driver is not None
         for attempt in range(ATTEMPTS):
             first_index = len(self._tables.run_records)
-            session.virtual_time_fleet.failure = None
+            session.virtual_clock_driver.failure = None
             self._workloads.run_whole_cell(cell)
             session.wait_until_idle()  # lets any delayed datagram arrive
             run_records = self._tables.run_records[first_index:]

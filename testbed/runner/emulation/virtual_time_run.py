@@ -35,9 +35,8 @@ class VirtualTimeRun:
         meter: LoadMeter,
         progress: Progress,
     ) -> None:
-        # `virtual_time_fleet` controls the one process that runs all agents and keeps their clock.
-        assert session.virtual_time_fleet is not None
-        self._session, self._clock = session, session.virtual_time_fleet
+        assert session.virtual_clock_driver is not None
+        self._session, self._clock = session, session.virtual_clock_driver
         self._record = record
         self._fault_injector = fault_injector
         self._meter = meter

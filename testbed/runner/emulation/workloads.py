@@ -349,7 +349,7 @@ class Workloads:
         an agent voids and ends all runs. Otherwise the agent might fail again at the same virtual
         instant, and the clock would never advance."""
         session = self._session
-        if session.virtual_time_fleet is None:
+        if session.virtual_clock_driver is None:
             session.wait_until(until_ns / 1e9)
             return
         while True:

@@ -235,7 +235,7 @@ def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
 ) -> None:
     graph = two_subnets.build(hosts=64)
     with Session(graph, ["push"], tmp_path, processes_per_core=2) as session:
-        pids = [*session.fleet.pids.values()]
+        pids = [*session.host_processes.pids.values()]
         assert len(pids) == min(graph.nodes, 2 * machine.count_processors())
         assert [os.getsid(pid) for pid in pids] == pids
         spread(session, 0.5)
@@ -245,7 +245,7 @@ def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
 def test_an_agent_that_is_killed_is_reported_and_replaced(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         session.start([make_command(1)])
-        session.fleet.kill(2, signal.SIGKILL)
+        session.host_processes.kill(2, signal.SIGKILL)
         deadline = time.monotonic() + 10
         deaths: list[VoidReason] = []
         while not deaths and time.monotonic() < deadline:
@@ -280,7 +280,7 @@ def test_runs_of_an_agent_that_somebody_stopped_are_void_and_the_others_go_on(
         session.stop([1])
         session.wait_until(time.monotonic() + 0.2)
         session.start([make_command(2), make_command(3)])
-        os.kill(session.fleet.pids[2], signal.SIGSTOP)
+        os.kill(session.host_processes.pids[2], signal.SIGSTOP)
         session.stop([2])  # over before it is seen that h3 stands still
         deadline = time.monotonic() + 10
         deaths: list[VoidReason] = []
@@ -298,7 +298,7 @@ def test_runs_of_an_agent_that_somebody_stopped_are_void_and_the_others_go_on(
         assert len(reached) == 4
         assert session.deaths() == []
         session.stop([4])
-        os.kill(session.fleet.pids[1], signal.SIGSTOP)  # while the session ends
+        os.kill(session.host_processes.pids[1], signal.SIGSTOP)  # while the session ends
         report = session.finish()
     assert report.errors == []
     assert {*report.void_runs} - {4} == {2}  # h2 may have heard of the end of run 4 or not
@@ -310,7 +310,7 @@ def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
     tmp_path: Path, agents: str
 ) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path, agents=agents) as session:
-        pid = session.fleet._drivers[0].process.pid
+        pid = session.host_processes._drivers[0].process.pid
         os.kill(pid, signal.SIGSTOP)
         deaths: list[VoidReason] = []
 
@@ -321,7 +321,7 @@ def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
             deaths.extend(session.deaths())
 
         while not deaths:
-            session.fleet.send({"do": "clock", "ahead_s": 0.0}, [0], full)
+            session.host_processes.send({"do": "clock", "ahead_s": 0.0}, [0], full)
         assert "h1" in deaths[0].text
         assert "died (SIGKILL)" in deaths[0].text
         session.await_ready(range(4))
@@ -347,7 +347,9 @@ def test_an_error_that_is_read_late_voids_its_own_run_and_not_the_next(tmp_path:
 
 def test_busy_agents_get_more_time_to_prepare_a_run(tmp_path, monkeypatch):
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
-        monkeypatch.setattr(session.fleet, "compute_start_lead_s", lambda nodes, runs: 100.0 * runs)
+        monkeypatch.setattr(
+            session.host_processes, "compute_start_lead_s", lambda nodes, runs: 100.0 * runs
+        )
 
         def measure_lead(run):
             return round((session.start([make_command(run)]) - session.now_ns()) / 100e9)

@@ -9,7 +9,7 @@ import pytest
 
 from testbed import errors, experiment
 from testbed.emulator.hosts.session import Session
-from testbed.emulator.hosts.skipping_fleet import DELIVERED_TOO_LATE
+from testbed.emulator.hosts.virtual_clock_hosts import DELIVERED_TOO_LATE
 from testbed.experiment import Experiment
 from testbed.progress import Progress
 from testbed.records import run_directory, unfinished
@@ -95,7 +95,7 @@ def test_a_repeated_cell_takes_no_numbers_of_another_network(tmp_path, monkeypat
     def overtake_once(workloads, cell):
         run_whole_cell(workloads, cell)
         if cell.protocol == "push" and not workloads._tables.discarded_runs:
-            workloads._session.virtual_time_fleet.failure = DELIVERED_TOO_LATE
+            workloads._session.virtual_clock_driver.failure = DELIVERED_TOO_LATE
 
     monkeypatch.setattr(Workloads, "run_whole_cell", overtake_once)
     both = emulate(loaded, tmp_path)

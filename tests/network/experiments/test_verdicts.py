@@ -134,7 +134,7 @@ def test_starved_agents_make_the_claim_inconclusive(
 
     def start_and_starve(session: Session, *arguments: Any, **keywords: Any) -> int:
         start_ns = start(session, *arguments, **keywords)
-        pids = {*session.fleet.pids.values()}
+        pids = {*session.host_processes.pids.values()}
         for pid in pids:
             assert os.getpriority(os.PRIO_PROCESS, pid) == 19
             os.kill(pid, signal.SIGSTOP)

@@ -188,7 +188,7 @@ def test_late_and_failed_agents_are_reported(start_network) -> None:
     gossip = net.start_gossip("push", round_s=ROUND_S)
     spread = gossip.multicast()
     for number in signal.SIGSTOP, signal.SIGCONT:
-        os.kill(gossip._state.controller.monitor.session.fleet.pids[0], number)
+        os.kill(gossip._state.controller.monitor.session.host_processes.pids[0], number)
         time.sleep(0.2)
     net.set_loss(0)
     with pytest.warns(Notice, match=r"agents were up to \d{3,}\.\d ms late, limit 2 ms"):

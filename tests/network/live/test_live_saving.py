@@ -269,7 +269,7 @@ def test_a_late_or_unfinished_run_is_void(start_network) -> None:
     gossip = net.start_gossip("push", round_s=0.1)
     spread = gossip.multicast()
     for number in signal.SIGSTOP, signal.SIGCONT:
-        os.kill(gossip._state.controller.monitor.session.fleet.pids[0], number)
+        os.kill(gossip._state.controller.monitor.session.host_processes.pids[0], number)
         spread.wait(0.3)
     assert save(gossip).runs["causes"][0] == "cut_short late"
 
@@ -294,7 +294,7 @@ def stall(gossip: testbed.Gossip, monkeypatch, method: str, times: int) -> None:
     call, left = getattr(gossip._state.controller.monitor, method), [*range(times)]
 
     def send(number: int) -> None:
-        for pid in gossip._state.controller.monitor.session.fleet.pids.values():
+        for pid in gossip._state.controller.monitor.session.host_processes.pids.values():
             os.kill(pid, number)
 
     def stalled(*arguments):

@@ -149,11 +149,11 @@ def test_faults_reach_a_program_that_waits_for_its_restart(tmp_path: Path) -> No
         session.kill(range(4))
         gate.touch()
         session.revive(range(4))  # the others wait until the first one is up
-        session.fleet.signal([2], signal.SIGSTOP)
+        session.host_processes.signal([2], signal.SIGSTOP)
         session.kill([1])
         gate.unlink()
         assert starts_until("h4") == ["h1", "h4"]
-        session.fleet.signal([2], signal.SIGCONT)
+        session.host_processes.signal([2], signal.SIGCONT)
         assert starts_until("h3") == ["h1", "h4", "h3"]
 
 

@@ -20,7 +20,7 @@ from agents.protocols.push import PushRumour
 from agents.registry import load
 from agents.trace import Event, Record, read
 from agents.wire import Reason, encode
-from testbed.emulator.hosts.fleet import last_log_line
+from testbed.emulator.hosts.host_processes import last_log_line
 from testbed.emulator.hosts.process_per_host import ProcessPerHost
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.network import Network
@@ -54,7 +54,7 @@ class Harness:
             addresses or [str(host.address) for host in graph.hosts],
             [graph.groups(host.node) for host in graph.hosts],
         )
-        self.fleet = ProcessPerHost(
+        self.host_processes = ProcessPerHost(
             self.hosts, control=folder, trace=folder, protocols=["push", "topology_aware"]
         )
         self.reports: list[dict[str, Any]] = []
@@ -63,12 +63,12 @@ class Harness:
     def spawn(self, nodes: range = range(NODES), nice: int = 0) -> dict[int, int]:
         hosts = self.net.hosts
         ready = len(self.said("ready")) + len(nodes)
-        self.fleet.spawn([(node, hosts[node].netns) for node in nodes], nice)
+        self.host_processes.spawn([(node, hosts[node].netns) for node in nodes], nice)
         self.wait(lambda: len(self.said("ready")) >= ready)
-        return {node: self.fleet.pids[node] for node in nodes}
+        return {node: self.host_processes.pids[node] for node in nodes}
 
     def tell(self, node: int, command: dict[str, Any]) -> None:
-        self.fleet.send(command, [node], lambda: None)
+        self.host_processes.send(command, [node], lambda: None)
 
     def start(self, **fields: Any) -> None:
         at_ns = time.monotonic_ns() + 100_000_000
@@ -84,11 +84,13 @@ class Harness:
         while not done():
             assert time.monotonic() < deadline, f"{self.reports[-5:]} {self.deaths}"
             poll = select.poll()
-            for source in self.fleet.report_descriptors():
+            for source in self.host_processes.report_descriptors():
                 poll.register(source, select.POLLIN)
             poll.poll(20)
-            self.reports += self.fleet.reports()
-            self.deaths += [(n, death.status) for death in self.fleet.deaths() for n in death.nodes]
+            self.reports += self.host_processes.reports()
+            self.deaths += [
+                (n, death.status) for death in self.host_processes.deaths() for n in death.nodes
+            ]
 
     def events(self, node: int, kind: Event) -> list[Record]:
         return [r for r in read(self.folder / f"{node}.trace") if r.event == kind]
@@ -108,7 +110,7 @@ def harness(folder: Path, **params: Any) -> Iterator[Harness]:
         try:
             yield made
         finally:
-            made.fleet.close()
+            made.host_processes.close()
 
 
 def alive(pid: int) -> bool:
@@ -200,7 +202,7 @@ def test_a_killed_agent_is_reported_and_its_events_survive(tmp_path: Path) -> No
         pids = lab.spawn()
         lab.start()
         lab.wait(lambda: len(lab.events(0, Event.send)) >= 3)
-        lab.fleet.kill(0, signal.SIGKILL)
+        lab.host_processes.kill(0, signal.SIGKILL)
         lab.wait(lambda: lab.deaths == [(0, -signal.SIGKILL)])
         assert not alive(pids[0])
         assert len(lab.events(0, Event.send)) >= 3
@@ -212,11 +214,11 @@ def test_a_killed_agent_is_reported_and_its_events_survive(tmp_path: Path) -> No
 def test_a_stopped_agent_stays_and_catches_up(tmp_path: Path) -> None:
     with harness(tmp_path) as lab:
         lab.spawn()
-        lab.fleet.kill(2, signal.SIGSTOP)
+        lab.host_processes.kill(2, signal.SIGSTOP)
         lab.start()
         lab.wait(lambda: len(lab.said("infected")) == NODES - 1)
         assert lab.deaths == []
-        lab.fleet.kill(2, signal.SIGCONT)
+        lab.host_processes.kill(2, signal.SIGCONT)
         lab.wait(lambda: len(lab.said("infected")) == NODES)
 
 
@@ -224,7 +226,7 @@ def test_agents_die_with_their_zygote(tmp_path: Path) -> None:
     with harness(tmp_path) as lab:
         pids = lab.spawn()
         assert all(alive(pid) for pid in pids.values())
-        lab.fleet._drivers[0].process.kill()
+        lab.host_processes._drivers[0].process.kill()
         deadline = time.monotonic() + DEADLINE_S
         while any(alive(pid) for pid in pids.values()):
             assert time.monotonic() < deadline
@@ -234,25 +236,25 @@ def test_agents_die_with_their_zygote(tmp_path: Path) -> None:
 def test_a_zygote_ends_its_agents_when_the_harness_closes_its_socket(tmp_path: Path) -> None:
     with harness(tmp_path) as lab:
         pids = lab.spawn()
-        lab.fleet.kill(2, signal.SIGSTOP)
-        lab.fleet.close()
+        lab.host_processes.kill(2, signal.SIGSTOP)
+        lab.host_processes.close()
         assert not any(alive(pid) for pid in pids.values())
 
 
 def test_a_zygote_whose_death_notices_nobody_read_ends_its_agents(tmp_path: Path) -> None:
     with harness(tmp_path) as lab:
         pids = lab.spawn()
-        lab.fleet.kill(0)
-        assert select.select(lab.fleet.report_descriptors(), [], [], DEADLINE_S)[0]
-        lab.fleet.close()
+        lab.host_processes.kill(0)
+        assert select.select(lab.host_processes.report_descriptors(), [], [], DEADLINE_S)[0]
+        lab.host_processes.close()
         assert not any(alive(pid) for pid in pids.values())
         assert (lab.folder / "agents.log").read_text() == ""
 
 
 def test_a_zygote_whose_harness_goes_while_it_starts_agents_ends_them(tmp_path: Path) -> None:
     with harness(tmp_path) as lab:
-        lab.fleet.spawn([(node, host.netns) for node, host in enumerate(lab.net.hosts)])
-        lab.fleet.close()
+        lab.host_processes.spawn([(node, host.netns) for node, host in enumerate(lab.net.hosts)])
+        lab.host_processes.close()
         assert not any(processes_in(host.netns) for host in lab.net.hosts)
         assert (lab.folder / "agents.log").read_text() == ""
 
@@ -260,8 +262,8 @@ def test_a_zygote_whose_harness_goes_while_it_starts_agents_ends_them(tmp_path: 
 def test_close_waits_for_the_agents_of_a_stalled_fork_server(tmp_path: Path) -> None:
     with harness(tmp_path) as lab:
         pids = lab.spawn()
-        os.kill(lab.fleet._drivers[0].process.pid, signal.SIGSTOP)
-        lab.fleet.close()
+        os.kill(lab.host_processes._drivers[0].process.pid, signal.SIGSTOP)
+        lab.host_processes.close()
         assert not any(alive(pid) for pid in pids.values())
 
 
@@ -276,12 +278,12 @@ def test_an_address_that_the_host_does_not_have_is_named(tmp_path: Path) -> None
 def test_a_protocol_that_does_not_load_is_named(tmp_path: Path) -> None:
     with Network(two_subnets.build(hosts=2)) as net:
         hosts = AddressTable.make(["10.0.0.1", "10.0.0.2"])
-        fleet = ProcessPerHost(hosts, control=tmp_path, trace=tmp_path, protocols=["pusch"])
-        fleet.spawn([(0, net.hosts[0].netns)])
+        processes = ProcessPerHost(hosts, control=tmp_path, trace=tmp_path, protocols=["pusch"])
+        processes.spawn([(0, net.hosts[0].netns)])
         deadline = time.monotonic() + DEADLINE_S
-        while not (deaths := [*fleet.reports(), *fleet.deaths()]):
+        while not (deaths := [*processes.reports(), *processes.deaths()]):
             assert time.monotonic() < deadline
-        fleet.close()
+        processes.close()
         assert deaths[0].nodes == [0] and "did you mean push" in last_log_line(tmp_path)
 
 

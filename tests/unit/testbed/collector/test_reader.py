@@ -28,7 +28,7 @@ def make_session(*, by_run: bool, virtual_time: bool = False) -> SimpleNamespace
         now_ns=count(1).__next__,
         counters=SimpleNamespace(read=read_totals),
         run_counters=run_counters if by_run else None,
-        virtual_time_fleet=virtual_time,
+        virtual_clock_driver=virtual_time,
     )
 
 

@@ -23,7 +23,11 @@ def test_a_reading_that_began_before_the_last_arrival_ends_no_run(monkeypatch, t
     monkeypatch.setattr(monitoring, "FaultInjector", MagicMock())
     monkeypatch.setattr(monitoring, "Recorder", MagicMock())
     session = MagicMock(trace=tmp_path, collector=MagicMock(read=read_slowly, counts_by_run=False))
-    session.graph.nodes, session.now_ns, session.virtual_time_fleet = 2, lambda: clock.now_ns, None
+    session.graph.nodes, session.now_ns, session.virtual_clock_driver = (
+        2,
+        lambda: clock.now_ns,
+        None,
+    )
     start_command = SimpleNamespace(round_s=1.0, protocol="push", run=1)
     monitor = monitoring.Monitor(session, MagicMock(), start_command, MagicMock())
     run = monitoring.Run(

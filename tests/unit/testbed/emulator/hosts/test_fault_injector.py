@@ -41,10 +41,10 @@ class FakeSession(Recorder):
         self.said: list[str] = []
         super().__init__(self.said)
         self.graph = graph
-        self.multicast = self.virtual_time_fleet = None
+        self.multicast = self.virtual_clock_driver = None
         self.unplanned_loss = UnplannedLoss(graph)
         self.ready: set[int] = set()
-        self.fleet = Recorder([])
+        self.host_processes = Recorder([])
         self.detours = Recorder([])
 
     def now_ns(self) -> int:

@@ -16,8 +16,7 @@ from testbed.experiment.programs import catalog
 
 
 class Programs(SharedProcesses):
-    """Runs the same external program on all hosts. It implements `Fleet`, the interface through
-    which the runner controls the hosts' processes."""
+    """Runs the same external program on all hosts. It implements `HostProcesses`."""
 
     is_silent_between_runs = False
     """Unlike an agent, a program may send packets while no run is in progress."""

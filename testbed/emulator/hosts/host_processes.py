@@ -1,11 +1,12 @@
-"""Defines the interface to a *fleet*: the processes that run the agents of one emulated network.
+"""Defines the interface to the processes that run the agents of one emulated network.
 
-A `Session` owns the network and its fleet. It sends commands to the agents and reads their reports.
+A `Session` owns the network and these processes. It sends commands to the agents and reads their
+reports.
 
 There are four kinds, each in a module of this package. `shared_processes` runs the agents of many
-hosts in each process. `process_per_host` gives each host a process of its own. `skipping_fleet`
-runs all agents in one process, in virtual time. `program_fleet` runs external programs in place of
-agents.
+hosts in each process. `process_per_host` gives each host a process of its own.
+`virtual_clock_hosts` runs all agents in one process, in virtual time. `program_processes` runs
+external programs in place of agents.
 """
 
 import os
@@ -33,7 +34,7 @@ class Death(NamedTuple):
     """A description of the death, if more is known than the status."""
 
 
-class Fleet(Protocol):
+class HostProcesses(Protocol):
     """The interface between a session and its agents. Each process has a number, and runs the
     agents of one or more nodes."""
 
@@ -43,7 +44,7 @@ class Fleet(Protocol):
 
     @property
     def pids(self) -> Mapping[int, int]:
-        """Returns the PID of each running process, by its number in the fleet."""
+        """Returns the PID of each running process, by its number."""
 
     @property
     def paused(self) -> Container[int]:

@@ -17,8 +17,8 @@ DELIVERED_TOO_LATE = VoidReason(
 advanced past its arrival."""
 
 
-class SkippingFleet(SharedProcesses):
-    """The runner's handle on the agents of all hosts (the *fleet*) in virtual time.
+class VirtualClockHosts(SharedProcesses):
+    """Controls the one process that runs the agents of all hosts in virtual time.
 
     Their clock starts at 0, and advances only during a *skip*. This is a command to run the agents
     until a given time, or until a goal is reached, such as delivery to all hosts.
