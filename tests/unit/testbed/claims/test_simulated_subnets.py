@@ -15,7 +15,6 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
 from testbed.verdicts.verdict import Verdict
-from tests import synthetic
 
 pytestmark = pytest.mark.long
 
@@ -103,11 +102,3 @@ def test_a_multicast_that_is_over_within_a_round_has_its_load_in_that_round(tmp_
     rows = claims.judge(["C12"], [run_directory.load(path)], {"topology_aware": "at_once"})
     (load,) = (row for row in rows if row.part == "load: while spreading")
     assert load.verdict == "refuted" and "4 to 32 packets per round" in load.shown
-
-
-def test_a_network_without_a_core_is_told_to_name_one() -> None:
-    found = judged(synthetic.core_load(rounds=100, topology="ring"))
-    assert (
-        "has no core; name one, such as its busiest router: core=r0"
-        in found["load: constant"].reasons[0]
-    )

@@ -403,3 +403,9 @@ def test_the_counts_of_void_or_saturated_runs_are_not_used() -> None:
     assert "voided" in void.blocks[0] and void.runs == 10
     warmed_up = by_part(judge([make_counted(loss=0.25, kind="saturated")], {}))[SPREADING]
     assert "only after the warm-up" in warmed_up.skipped and warmed_up.runs == 10
+
+
+def test_a_network_without_a_core_is_told_to_name_one() -> None:
+    found = by_part(judge([synthetic.core_load(rounds=100, topology="ring")], {}))
+    for part in GROWTH, LOAD:
+        assert "has no core; name one, such as its busiest router: core=r0" in found[part].skipped
