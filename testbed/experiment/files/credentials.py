@@ -23,7 +23,8 @@ GitLab, OpenAI, Anthropic, Stripe, Hugging Face or AWS; those in an HTTP header;
 _URL_PASSWORD = re.compile(r"""://[\w.%+@-]*:(?P<value>[^\s/@"'{]+)@""")
 """As in RFC 3986."""
 _URL_PARAMETER = re.compile(
-    r"""(?:[?&;]|=[\w.-]{1,80}[ ](?=password=))(?P<name>[\w.-]{1,80})=(?=(?P<value>[\w%.~/+=-]+))"""
+    r"(?:[?&;]|=[\w.-]{1,80}[ ](?=password=))(?P<name>[\w.-]{1,80})="
+    r"""(?=(?P<value>[\w%.~/+=-][^\s?&;"']*))"""
 )
 """Of a query, or of a database's connection string."""
 _URL = re.compile(r"""://[^\s"']+""")
@@ -41,6 +42,10 @@ _ASSIGNMENT = re.compile(
 _DEFAULT = re.compile(
     r"""(?:get|getenv|setdefault)\(["'](?P<name>[\w.-]{1,80})["'],\s*b?["'](?P<text>[^"'\n]+)"""
 )
+_TOKEN_PAIR = re.compile(
+    r"""["'](?P<name>[\w.-]{0,80}(?i:token))["'],\s*b?["'](?P<text>[^"'\n]{20,200})"""
+)
+"""Such as an HTTP header. A shorter text may be the next name in a list."""
 _OPTION = re.compile(
     r"""["']--(?P<name>[\w-]{1,80})["'][^()]{0,200}?\bdefault=["'](?P<text>[^"'\n]+)"""
 )
@@ -60,11 +65,15 @@ _MAY_BE_KEY = re.compile(r"(token|secret)\b|\b(key|auth|credentials?|sig|signatu
 _ABOUT_CREDENTIAL = re.compile(
     r"\b(file|path|dir|url|env|var|name|field|header|prompt|label|type|method|length|len|size"
     r"|policy|pattern|regex|required|enabled|authentication|timeout|ttl|count|hint|error)$"
-    r"|\b(public|pub)\b"
+    r"|\b(public|pub) key\b"
     r"|\b(first|second|next|last|single|multi|one|two|per|low|high|band|(for|back)ward) pass$"
 )
 """These name a property of a credential, a public key, or another kind of pass."""
-_PLACEHOLDER = re.compile(r"[$<{*]|%[s(]|\+\w+\+?$|(null|none|true|false|yes|no)\b", re.IGNORECASE)
+_PLACEHOLDER = re.compile(
+    r"(\{|\$[{(]|%\().*"
+    r"|(\$([A-Z_][A-Z_\d]*|\d)|<.*>|\*+|%s|\+\w+|(?i:null|none|true|false|yes|no))\W*"
+)
+"""A template, a variable, or a word for no value. A password may begin like most of them."""
 _PHRASE = re.compile(r"[a-z]+(_[a-z]+)+|[^a-z]*|.*\s.*", re.IGNORECASE)
 """An identifier, a number or a sentence."""
 _GENERATED = re.compile(
@@ -88,7 +97,7 @@ def has_credential(text: str, *, needs_quotes: bool) -> bool:
             value = value or match["bare"]
         if value and _is_credential(match["name"], value):
             return True
-    for pattern in (_DEFAULT, _OPTION, _ELEMENT, _URL_PARAMETER):
+    for pattern in (_DEFAULT, _TOKEN_PAIR, _OPTION, _ELEMENT, _URL_PARAMETER):
         if any(_is_credential(*pair) for pair in pattern.findall(text)):
             return True
     return False
@@ -118,7 +127,7 @@ def quote_url_credential(text: str) -> str:
 
 def _is_credential(name: str, value: str) -> bool:
     words = _STAGE.sub("", " ".join(_WORD.findall(name)).lower())
-    if _ABOUT_CREDENTIAL.search(words) or _PLACEHOLDER.match(value):
+    if _ABOUT_CREDENTIAL.search(words) or _PLACEHOLDER.fullmatch(value):
         return False
     if words == "pass" and re.fullmatch(r"(?i)pass(ed)?|ok|\d{1,3}", value):  # of a test or a loop
         return False
