@@ -35,7 +35,8 @@ _FILLERS = ("one", "way", "round", "trip", "time", "in", "link")
 _NEUTRAL = re.compile(
     r"link|edge|path|net|network|wan|fib(er|re)|cable|one|way|oneway|end|to|e2e|packets?|pkts?"
     r"|frame|ip|udp|avg|average|mean|median|typical|measured|observed|estimated|est|expected"
-    r"|approx|approximate|configured|nominal|base|total|value"
+    r"|approx|approximate|configured|nominal|base|total|value|unidirectional|hop|wire|wired|wireless"
+    r"|channel|internet|pairwise|netem|emulated|uniform|message|ipv[46]|(19|20)\d\d"
 )
 _OF_TIMES = re.compile(
     r"latency|delay|rtt|roundtrip|ping|icmp|tcp|prop|propagation|p\d+|(min|max)(imum)?"
@@ -82,7 +83,7 @@ def drop_neutral_words(words: Iterable[str]) -> list[str]:
 def find_time_qualifiers(heading: str) -> list[str]:
     """Returns the words that may make a normalized heading mean another time than the delay or
     round-trip time, such as "queue" or "half"."""
-    words = heading.replace("per_link", "link").split("_")
+    words = re.sub("per_(link|hop)", "link", heading).split("_")
     words = drop_neutral_words(word for word in words if word not in (*MS, *_FILLERS))
     return [word for word in words if not _OF_TIMES.fullmatch(word)]
 

@@ -81,7 +81,7 @@ _MENTIONS = {
 }
 _LENGTH = re.compile(r"\b(len|length|dist|distance|mileage)\b")
 _LENGTH_UNITS = frozenset((*KM, "ft", "feet", "nm", "nmi", "yd", "yards"))
-_BACKWARD = re.compile(r"\b(rev|reverse|return|back|backward)\b")
+_BACKWARD = re.compile(r"\b(rev|reverse|return|back(?! off)|backward)\b")
 """The other direction's value is never a mere detail of the one that is read."""
 _SUCCESS = re.compile(
     r"\b(pdr|prr|(delivery|reception|success) (ratio|rate|prob\w*|percent|pct))\b"
@@ -202,7 +202,7 @@ def _normalize(heading: str) -> str:
 def _split_words(name: str) -> list[str]:
     """Returns the words of a normalized heading that have a meaning: `link_rate_in_gbit_s` has
     "rate" and "gbit/s"."""
-    name = name.replace("_in_", "_").replace("_per_link", "")
+    name = re.sub("(^|_)per_(link|hop)", "", name.replace("_in_", "_"))
     words = [re.sub(r"s?_.*", "/s", word) for word in _WORD.findall(name)]
     return [word for word in words if word != "link"]
 

@@ -188,6 +188,10 @@ def test_the_ends_of_a_link_in_json_have_the_names_of_columns(read, a, b):
         ("Measured one-way delay (ms),uplink_owner", "7,ISP", (7, 0)),
         ("delay_ms,loss_percent,duplicate_of,buffer_zone_m", "7,1,12,50", (7, 0.01)),
         ("Approx. link delay [ms],Loss rate per link (%)", "7,5", (7, 0.05)),
+        ("unidirectional_delay_ms,per_hop_loss_percent", "7,5", (7, 0.05)),
+        ("netem_delay_ms,wireless_loss_ratio", "7,0.05", (7, 0.05)),
+        ("delay_ms_ipv4_2024,uniform_message_loss_percent", "7,5", (7, 0.05)),
+        ("delay_ms,back_off_delay_ms", "7,3", (7, 0)),
     ],
 )
 def test_a_harmless_qualifier_is_read_or_ignored(read, headings, cells, expected):
