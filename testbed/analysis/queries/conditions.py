@@ -165,7 +165,7 @@ class Conditions:
         values["network"] = self.network and _make_digest(
             self.network.replace(_CHOSEN_CORE_MARKER, "")
         )
-        if self._has_outdated_links:
+        if self.has_outdated_links:
             values["impairment_rule"] = self.impairment_rule
         other_faults = dead_ratio_fault.list_other_faults(self.faults, self.dead_ratio)
         values["faults"] = ", ".join(fault.kind for fault in other_faults)
@@ -280,7 +280,7 @@ class Conditions:
         return networks.rebuild_graph(cell)
 
     @property
-    def _has_outdated_links(self) -> bool:
+    def has_outdated_links(self) -> bool:
         """Returns whether an older version built this network, and today's rules would build a
         different one from the same settings, or reject them."""
         if self.impairment_rule == rule_version.LATEST:

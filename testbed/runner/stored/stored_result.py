@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from testbed import spelling
+from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.errors import Notice, UsageError
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.files.listings import Listing, fingerprint_folder
@@ -107,6 +108,7 @@ class StoredResult:
             self._warn_or_reject(change)
             return loaded
         finders = (
+            self._describe_changed_rules,
             self._describe_changed_order,
             self._describe_changed_load,
             self._describe_changed_draws,
@@ -317,6 +319,14 @@ class StoredResult:
     ) -> NetworkChange | None:
         stored = self.manifest["experiment"]["cells"]
         return find_change(stored, cells, has_stored_settings=has_stored_settings)
+
+    def _describe_changed_rules(self, _cells: Sequence[Cell]) -> str:
+        """Returns a reason if an older version built another network from the settings of a
+        built-in topology; otherwise ""."""
+        for stored in self.manifest["experiment"]["cells"]:
+            if parse_conditions(stored).has_outdated_links:
+                return f"this version builds the network {stored['topology']} differently"
+        return ""
 
     def _describe_changed_order(self, cells: Sequence[Cell]) -> str:
         """Returns a reason if another version ordered the cells differently, which gave them other

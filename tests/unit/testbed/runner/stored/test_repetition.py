@@ -373,6 +373,17 @@ def test_a_command_is_a_new_experiment_if_this_version_chooses_other_groups(fold
         assert "repeats" not in repeat().manifest
 
 
+@pytest.mark.long
+def test_a_command_is_a_new_experiment_if_this_version_divides_the_hosts_otherwise(folder):
+    simulate(topology="hierarchy", nodes=16, weights="s2=9,s3=8,s4=7", repeats=1)
+    move_away(folder)
+    manifest = json.loads(Path("manifest.json").read_text()) | {"testbed_code": "older"}
+    manifest["experiment"]["cells"][0]["impairment_rule"] = 3
+    Path("manifest.json").write_text(json.dumps(manifest))
+    with pytest.warns(Notice, match="builds the network hierarchy differently; this is therefore"):
+        assert "repeats" not in repeat().manifest
+
+
 @pytest.mark.thorough
 def test_a_command_is_a_new_experiment_if_this_version_orders_the_cells_otherwise(folder):
     simulate(fan_out=[1, 2], repeats=1)
