@@ -188,7 +188,9 @@ def validate(
         named = check_strings("claims", claims)
         asked: dict[str, Any] = {
             "variant": check_choice("variant", variant, VARIANTS),
-            "stand_ins": {old: given.convert_protocol(new) for old, new in (replace or {}).items()},
+            "replacements": {
+                old: given.convert_protocol(new) for old, new in (replace or {}).items()
+            },
             "settings": given.convert_settings(settings, keywords),
         }
         if asked["settings"]:

@@ -3,8 +3,8 @@
 `registry` finds and evaluates them, and `program_claims` adapts them to external programs. `rules/`
 has the decision rules that several claims share, and `limits/` the cases of the claim `limits`.
 
-A claim module defines `CLAIM`, a `testbed.verdicts.claim.Claim` with everything that is
-fixed before a validation. It also defines `judge(tables, stand_in)`, which returns findings from
+A claim module defines `CLAIM`, a `testbed.verdicts.claim.Claim` with everything that is fixed
+before a validation. It also defines `judge(tables, replacements)`, which returns findings from
 runs, or `model(engines)`, which returns findings from samples of the simulation engines, or both.
 This package's `judge` turns the findings of several claims into verdicts.
 

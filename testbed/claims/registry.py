@@ -96,7 +96,7 @@ def families() -> dict[str, str]:
 def judge(
     chosen: Sequence[str],
     tables: Sequence[RunTables],
-    stand_in: Mapping[str, str] | None = None,
+    replacements: Mapping[str, str] | None = None,
     engines: ModelSampler | None = None,
     *,
     left_out: Collection[str] = (),
@@ -109,8 +109,8 @@ def judge(
     """
     findings: list[verdict.Finding] = []
     for name in files(chosen):
-        findings += on_runs(name, tables, stand_in, left_out=left_out)
-        findings += on_samples(name, engines, stand_in)
+        findings += on_runs(name, tables, replacements, left_out=left_out)
+        findings += on_samples(name, engines, replacements)
     return decide_claims(findings, alphas)
 
 
@@ -124,7 +124,7 @@ def files(chosen: Sequence[str]) -> list[str]:
 def on_runs(
     name: str,
     tables: Sequence[RunTables],
-    stand_in: Mapping[str, str] | None = None,
+    replacements: Mapping[str, str] | None = None,
     *,
     left_out: Collection[str] = (),
     checks: int = 1,
@@ -132,10 +132,10 @@ def on_runs(
     """Returns the findings of a claim on runs. If some runs are from the claim's own experiments,
     the other runs are ignored.
 
-    `stand_in` maps a protocol of the claim to the one that takes its place, so that the claim can
-    judge a user's own protocol. `left_out` are experiments that a short validation does not run.
-    Parts that need them are "not run". `checks` is the number of checks of targets in the whole
-    validation, which share one error rate.
+    `replacements` maps a protocol of the claim to the one that takes its place, so that the claim
+    can judge a user's own protocol. `left_out` are experiments that a short validation does not
+    run. Parts that need them are "not run". `checks` is the number of checks of targets in the
+    whole validation, which share one error rate.
     """
     module = load(name)
     if not hasattr(module, "judge"):
@@ -145,27 +145,27 @@ def on_runs(
     because = f"it needs longer emulated experiments: {', '.join(missing)}"
     if missing and len(missing) == len(claim.experiments):
         return [] if hasattr(module, "model") else claim.skipped(because=because)
-    stand_in = stand_in or {}
+    replacements = replacements or {}
     own = _select_judging_tables(claim, tables)
-    program = next((new for new in stand_in.values() if new in programs(own)), "")
+    program = next((new for new in replacements.values() if new in programs(own)), "")
     if program and not claim.about_programs:
         unfit = f"it does not apply to these runs of the program {program}"
         return _judge_programs(own, program, claim.id) or claim.skipped(because=unfit)
     try:
         with np.errstate(invalid="ignore"):  # a run that never finishes has infinite times
-            findings: list[verdict.Finding] = module.judge(own, stand_in)
+            findings: list[verdict.Finding] = module.judge(own, replacements)
     except Exception as error:
         return _report_claim_error(module, error)
     findings = [_add_missed_pattern(each, own) for each in _deduplicate_unmet_assumptions(findings)]
     if target_check.CHECK in claim.parts and any(each.runs for each in findings):
-        checked = _check_targets(claim, findings, own, stand_in, checks)
+        checked = _check_targets(claim, findings, own, replacements, checks)
         findings = _add_target_checks(claim, findings, checked, users(own))
     findings = [_fill_in_clock(each, own) for each in findings]
     if mine := [each for each in findings if each.conditions.get("protocol") in users(own)]:
         return _attribute_to_user(claim, mine, own, tables)
     if missing:
         findings = [_skip_if_without_runs(each, because) for each in findings]
-    return widen_for_shared_faults(_attribute_to_stand_in(findings, stand_in), own)
+    return widen_for_shared_faults(_attribute_to_replacement(findings, replacements), own)
 
 
 def _select_judging_tables(claim: Claim, tables: Sequence[RunTables]) -> Sequence[RunTables]:
@@ -178,13 +178,13 @@ def _check_targets(
     claim: Claim,
     findings: Sequence[verdict.Finding],
     tables: Sequence[RunTables],
-    stand_in: Mapping[str, str],
+    replacements: Mapping[str, str],
     among: int,
 ) -> list[verdict.Finding]:
     """Returns findings on whether nodes choose their targets as the claim assumes. If it assumes
     nothing, each protocol is checked against the distribution that it declares."""
     if claim.parts[target_check.CHECK].choices:
-        return target_check.target_findings(claim, tables, stand_in, among)
+        return target_check.target_findings(claim, tables, replacements, among)
     protocols = [str(each.conditions["protocol"]) for each in findings if each.runs]
     return target_check.assess_declared_laws(claim, tables, protocols)
 
@@ -245,13 +245,13 @@ def _add_missed_pattern(finding: verdict.Finding, tables: Sequence[RunTables]) -
     return replace(finding, missed_pattern="; ".join(sentences))
 
 
-def _attribute_to_stand_in(
-    findings: list[verdict.Finding], stand_in: Mapping[str, str]
+def _attribute_to_replacement(
+    findings: list[verdict.Finding], replacements: Mapping[str, str]
 ) -> list[verdict.Finding]:
     """Sets `own` in the findings if a shipped protocol took the place of the claim's. They then
     neither support nor refute the claim itself."""
     judged = {each.conditions.get("protocol") for each in findings}
-    replaced = (new for old, new in stand_in.items() if new in judged and old not in judged)
+    replaced = (new for old, new in replacements.items() if new in judged and old not in judged)
     name = next(replaced, "")
     return [replace(each, own=name) for each in findings] if name else findings
 
@@ -335,7 +335,7 @@ def _judge_programs(
 
 
 def on_samples(
-    name: str, engines: ModelSampler | None, stand_in: Mapping[str, str] | None = None
+    name: str, engines: ModelSampler | None, replacements: Mapping[str, str] | None = None
 ) -> list[verdict.Finding]:
     """Returns the findings of a claim on samples of the engines. Without `engines` none are
     drawn."""
@@ -345,8 +345,8 @@ def on_samples(
     claim: Claim = module.CLAIM
     if engines is None:
         return claim.skipped(because="it is tested on a model, not on runs; use `testbed validate`")
-    if stand_in:
-        return claim.skipped(because=f"there is no model of {', '.join(stand_in.values())}")
+    if replacements:
+        return claim.skipped(because=f"there is no model of {', '.join(replacements.values())}")
     try:
         findings: list[verdict.Finding] = module.model(engines)
     except Exception as error:

@@ -187,7 +187,7 @@ def _notices(row: Verdict) -> bool:
 def _tables(name: str, settings: Sequence[str], role: str, copy: Path) -> RunTables:
     """The runs of an experiment in which a copy takes the place of the protocol `role`. Other
     protocols run only if a setting names them."""
-    loaded = experiment.load(name, settings=settings, stand_ins={role: str(copy)})
+    loaded = experiment.load(name, settings=settings, replacements={role: str(copy)})
     if not any(each.startswith("protocol=") for each in settings):
         cells = tuple(cell for cell in loaded.cells if cell.protocol_source == str(copy))
         loaded = replace(loaded, cells=cells)

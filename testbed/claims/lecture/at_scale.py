@@ -109,13 +109,13 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     return {LOAD: gossip, ARRIVES: 1.0, CENTRAL: central}
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     frames = [selection.arm_rows(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
     streams = [f[f["kind"] == "stream"] for f in frames]
     arms, outside = {}, []
     for name in (GOSSIP, *OTHERS):
         arms[name], unfit = CLAIM.split(
-            selection.group_into_arms(streams, stand_in.get(name, name))
+            selection.group_into_arms(streams, replacements.get(name, name))
         )
         outside += unfit if name in (GOSSIP, SENDER) else []
     if not (arms[GOSSIP] and arms[SENDER]):

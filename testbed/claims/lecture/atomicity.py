@@ -77,8 +77,8 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    arms = select_dissemination_arms(tables, replacements.get(PROTOCOL, PROTOCOL))
     findings = CLAIM.each([arm for arm in arms if arm.conditions["retention"] == "rounds"], assess)
     because = "no runs of push with a limited number of gossip rounds"
     return findings or CLAIM.not_run(WHOLE, because=because)

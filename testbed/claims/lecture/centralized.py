@@ -132,13 +132,13 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     streams = []
     for place, one in enumerate(tables):
         rows = selection.arm_rows(metrics.per_run(one), one, place)
         rows = rows.assign(link_mbit=rows["cell"].map(_get_uplink_rates(one)))
         streams.append(rows[rows["kind"] == "stream"])
-    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+    protocol = replacements.get(PROTOCOL, PROTOCOL)
     findings = CLAIM.each(selection.group_into_arms(streams, protocol), assess)
     because = f"no stream of {protocol}"
     return findings or CLAIM.not_run(*CLAIM.parts, because=because)

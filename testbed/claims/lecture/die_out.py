@@ -212,8 +212,8 @@ def predict() -> dict[str, float]:
     }
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    arms = select_dissemination_arms(tables, replacements.get(PROTOCOL, PROTOCOL))
     return add_missing_parts(
         assess(arms, lambda arm, infected: count_died_out_after(tables, arm, infected))
     )

@@ -125,16 +125,16 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     }
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     findings, several = [], []
     for form in CHAINS:
-        protocol = stand_in.get(form, form)
+        protocol = replacements.get(form, form)
         findings += CLAIM.each(select_dissemination_arms(tables, protocol), partial(assess, form))
         arms = concurrent_multicasts.select_arms(tables, protocol)
         several += CLAIM.each(
             arms, partial(_compare_with_exact_chain, concurrent_multicasts.PART, form)
         )
-    findings += several if stand_in else [*several, *_report_missing_forms(tables)]
+    findings += several if replacements else [*several, *_report_missing_forms(tables)]
     missing = [part for part in CLAIM.parts if part not in {each.part for each in findings}]
     missing = [part for part in missing if part not in (BOUND, target_check.CHECK) or not findings]
     because = "no runs with synchronous rounds and one contact per round"

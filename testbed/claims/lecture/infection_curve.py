@@ -83,8 +83,8 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    arms = select_dissemination_arms(tables, replacements.get(PROTOCOL, PROTOCOL))
     findings = CLAIM.each([arm for arm in arms if max(arm.sizes) >= FROM], assess)
     because = f"no runs of push with free timing and at least {FROM} nodes"
     return findings or CLAIM.not_run(RISE, FALL, because=because)

@@ -212,9 +212,11 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     return {FORM: estimates.exponent(sizes, exact).value, RMTP: others, TREE: others, **ratios}
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    srm, rmtp = (stand_in.get(name, name) for name in (srm_losses.PROTOCOL, rmtp_statuses.PROTOCOL))
-    tree = stand_in.get("tree", "tree")
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    srm, rmtp = (
+        replacements.get(name, name) for name in (srm_losses.PROTOCOL, rmtp_statuses.PROTOCOL)
+    )
+    tree = replacements.get("tree", "tree")
     findings = [
         assess_requests(arm)
         for arm in srm_arms.select_shared_loss_arms(tables, srm)

@@ -168,9 +168,9 @@ def predict_backoff_ratio(group: int, until: float = 60.0) -> float:
     return fewer / (srm_star.expected_requests(group, C2) * (until - srm_losses.LATE) / length)
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     arms = srm_arms.select_shared_loss_arms(
-        tables, stand_in.get(srm_losses.PROTOCOL, srm_losses.PROTOCOL)
+        tables, replacements.get(srm_losses.PROTOCOL, srm_losses.PROTOCOL)
     )
     arms, outside = CLAIM.split(arms)
     soon = [arm for arm in arms if not srm_arms.has_late_repairs(arm)]

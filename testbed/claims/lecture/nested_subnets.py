@@ -96,8 +96,8 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = selection.select_saturated_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    arms = selection.select_saturated_arms(tables, replacements.get(PROTOCOL, PROTOCOL))
     because = "no saturated run of topology_aware"
     return CLAIM.each(arms, _assess_with_branch_count) or CLAIM.not_run(LOAD, because=because)
 

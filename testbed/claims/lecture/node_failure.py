@@ -108,8 +108,8 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = fault_tolerance.select_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    arms = fault_tolerance.select_arms(tables, replacements.get(PROTOCOL, PROTOCOL))
     no_further_loss = (assume.setting("loss_ratio", 0),)
     failed, outside = CLAIM.split([arm for arm in arms if arm.faults], also=no_further_loss)
     findings = [

@@ -143,9 +143,9 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     return {FORM: estimates.exponent(sizes, lossy).value, **LIMITS}
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     arms, outside = CLAIM.split(
-        fault_tolerance.select_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+        fault_tolerance.select_arms(tables, replacements.get(PROTOCOL, PROTOCOL))
     )
     quick = all(each.manifest.get("experiment", {}).get("variant") == "quick" for each in tables)
     findings = [

@@ -81,9 +81,9 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     findings = CLAIM.each(
-        select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess
+        select_dissemination_arms(tables, replacements.get(PROTOCOL, PROTOCOL)), assess
     )
     because = "no runs of pull in synchronous rounds"
     return findings or CLAIM.not_run(RECURRENCE, because=because)

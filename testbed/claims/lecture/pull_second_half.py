@@ -111,9 +111,9 @@ def predict() -> dict[str, float]:
     return {FORM: 1.0, RUNS_FORM: 1.0, FASTER: 0.49, LOSSY: 1.0}
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     pulls, pushes = (
-        select_dissemination_arms(tables, stand_in.get(name, name)) for name in PROTOCOLS
+        select_dissemination_arms(tables, replacements.get(name, name)) for name in PROTOCOLS
     )
     pulls, outside = CLAIM.split(pulls)
     findings = [

@@ -113,8 +113,8 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    protocol = replacements.get(PROTOCOL, PROTOCOL)
     arms = larger_sizes.select_series(CLAIM, FORM, tables, protocol)
     if protocol in user_protocols.list_user_protocols(tables):
         findings = CLAIM.each(

@@ -93,9 +93,9 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     findings = []
-    for arm in select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL)):
+    for arm in select_dissemination_arms(tables, replacements.get(PROTOCOL, PROTOCOL)):
         if arm.conditions["retention"] == "rounds":
             findings.append(assess(ALTOGETHER, arm, float(arm.options["c"])))
         else:

@@ -92,8 +92,8 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    protocol = replacements.get(PROTOCOL, PROTOCOL)
     findings = []
     for part, arms in (
         (CONSTANT, select_dissemination_arms(tables, protocol)),

@@ -137,8 +137,10 @@ def _predict_last_round(nodes: int, fan_out: int) -> int:
     return round(_synchronous_exponent(fan_out) / fan_out * math.log(nodes - 1))
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms, outside = CLAIM.split(select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL)))
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    arms, outside = CLAIM.split(
+        select_dissemination_arms(tables, replacements.get(PROTOCOL, PROTOCOL))
+    )
     free, synchronous = (
         [arm for arm in arms if arm.meets(timing) and max(arm.sizes) >= FROM]
         for timing in (assume.FREE_TIMING, assume.SYNC_TIMING)

@@ -128,9 +128,9 @@ def predict() -> dict[str, float]:
     return ratios | {FORM: rules.geometric_mean(in_cycles)}
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     """Judges the parts for free timing, from runs on hosts of push with feedback and coin."""
-    every = select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+    every = select_dissemination_arms(tables, replacements.get(PROTOCOL, PROTOCOL))
     fit, findings = CLAIM.split([arm for arm in every if _has_claimed_options(arm)])
     for alike in selection.group_comparable_arms(fit, but=("k_counter",)):
         arms = {int(arm.options["k_counter"]): arm for arm in alike}

@@ -202,8 +202,8 @@ def core_packets(fan_out: int) -> float:
     return topology_aware_crossings((1, 1), fan_out)
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    aware, uniform = (stand_in.get(name, name) for name in (PROTOCOL, UNIFORM))
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    aware, uniform = (replacements.get(name, name) for name in (PROTOCOL, UNIFORM))
     usual = larger_sizes.drop_larger_sizes(tables)
     spread, baselines = (
         size_series.join_size_series(select_dissemination_arms(usual, p)) for p in (aware, uniform)
@@ -234,7 +234,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
     def load_growth(arm: ComparableRuns) -> Finding:
         finding = constant_load.assess_constant_load(CLAIM, _GROWTH, arm)
-        if PROTOCOL not in stand_in:
+        if PROTOCOL not in replacements:
             return finding
         return constant_load.add_growth_test(finding, arm, growth_laws.CONSTANT)
 

@@ -124,8 +124,8 @@ def predict() -> dict[str, float]:
     return {DEPTH: 0.0, LOAD: 0.0, CUT: 1.0} | dict.fromkeys(RUNS, 0.0)
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    protocol = replacements.get(PROTOCOL, PROTOCOL)
     findings = CLAIM.each(
         selection.group_into_arms(
             [_tabulate_tree_runs(t, i) for i, t in enumerate(tables)], protocol

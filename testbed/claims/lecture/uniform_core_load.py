@@ -101,13 +101,12 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    """Returns the measurements for C11, from all saturated runs of push in the tables. `stand_in`
-    may map "push" to a user's protocol, which is then tested in its place."""
-    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    """Returns the measurements for C11, from all saturated runs of push in the tables."""
+    protocol = replacements.get(PROTOCOL, PROTOCOL)
     # An arm holds the runs of one configuration at all network sizes.
     arms = size_series.join_size_series(select_saturated_arms(tables, protocol))
-    findings = CLAIM.each(arms, partial(assess, is_replaced=PROTOCOL in stand_in))
+    findings = CLAIM.each(arms, partial(assess, is_replaced=PROTOCOL in replacements))
     return findings or CLAIM.not_run(FORM, CONSTANT, because="no saturated run of push")
 
 

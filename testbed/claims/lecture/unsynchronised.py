@@ -109,9 +109,9 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     }
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     findings = CLAIM.each(
-        select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess
+        select_dissemination_arms(tables, replacements.get(PROTOCOL, PROTOCOL)), assess
     )
     because = "no runs of push with free timing and retention = forever"
     return findings or CLAIM.not_run(FORM, PERIODS, MESSAGES, because=because)

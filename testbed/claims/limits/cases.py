@@ -54,13 +54,13 @@ class Limit:
         return f"{self.name.replace('_', ' ')}: {test}"
 
     def select_runs(
-        self, tables: Sequence[RunTables], stand_in: Mapping[str, str]
+        self, tables: Sequence[RunTables], replacements: Mapping[str, str]
     ) -> tuple[Runs, Runs]:
         """Returns the runs with the condition, and the runs of the control."""
         condition, control = self.experiments
         return (
-            Runs.select(tables, condition, self.protocols, stand_in),
-            Runs.select(tables, control, self.protocols, stand_in),
+            Runs.select(tables, condition, self.protocols, replacements),
+            Runs.select(tables, control, self.protocols, replacements),
         )
 
 

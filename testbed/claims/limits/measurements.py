@@ -30,7 +30,7 @@ class Runs:
     """The runs of one experiment, with one arm for each configuration."""
 
     arms: Sequence[ComparableRuns]
-    stand_in: Mapping[str, str]
+    replacements: Mapping[str, str]
 
     @classmethod
     def select(
@@ -38,16 +38,16 @@ class Runs:
         tables: Sequence[RunTables],
         experiment: str,
         protocols: Sequence[str],
-        stand_in: Mapping[str, str],
+        replacements: Mapping[str, str],
     ) -> Runs:
         own = [t for t in tables if t.manifest.get("experiment", {}).get("name") == experiment]
         arms = []
         for protocol in protocols:
-            name = stand_in.get(protocol, protocol)
+            name = replacements.get(protocol, protocol)
             series = selection.select_dissemination_arms(own, name)
             for arm in series or selection.select_saturated_arms(own, name):
                 arms += [arm.at_size(nodes) for nodes in arm.sizes]
-        return cls(arms, stand_in)
+        return cls(arms, replacements)
 
     @property
     def sizes(self) -> list[int]:
@@ -57,7 +57,7 @@ class Runs:
         """Returns the only arm of a configuration, or raises `MissingRunsError`."""
         found = []
         for arm in self.arms:
-            is_wanted = arm.protocol == self.stand_in.get(protocol, protocol)
+            is_wanted = arm.protocol == self.replacements.get(protocol, protocol)
             has_loss = loss_ratio in (None, arm.conditions["loss_ratio"])
             if is_wanted and has_loss and arm.sizes == [nodes]:
                 found.append(arm)

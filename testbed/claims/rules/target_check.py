@@ -76,16 +76,18 @@ def assess_declared_laws(
 
 
 def target_findings(
-    claim: Claim, tables: Sequence[RunTables], stand_in: Mapping[str, str], among: int = 1
+    claim: Claim, tables: Sequence[RunTables], replacements: Mapping[str, str], among: int = 1
 ) -> list[Finding]:
     """Returns findings on whether each protocol chooses its targets as the claim assumes,
-    separately for hosts and simulation. `stand_in` maps a protocol to its replacement. `among` is
-    the number of such checks in the whole validation."""
+    separately for hosts and simulation. `among` is the number of such checks in the whole
+    validation."""
     findings = []
     for name, choice in claim.parts[CHECK].choices.items():
         for evidence in sorted({each.evidence for each in tables}):
             selected = [each for each in tables if each.evidence == evidence]
-            findings += _check_protocol(claim, selected, stand_in.get(name, name), choice, among)
+            findings += _check_protocol(
+                claim, selected, replacements.get(name, name), choice, among
+            )
     return findings
 
 

@@ -102,10 +102,10 @@ def expected_load(graph: Graph, choice: str, fan_out: int) -> dict[tuple[str, st
     return {ends: packets for ends, packets in links.items() if packets}
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     findings = []
     for choice, protocol in PROTOCOLS.items():
-        arms = select_saturated_arms(tables, stand_in.get(protocol, protocol))
+        arms = select_saturated_arms(tables, replacements.get(protocol, protocol))
         counted = [arm for arm in arms if not tables[arm.rows["directory"].iloc[0]].links.empty]
         also = [predicted_load.INDEPENDENT_TARGETS] if choice == AWARE else []
         arms, outside = CLAIM.split(counted, also=also)

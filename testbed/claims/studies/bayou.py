@@ -80,8 +80,8 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    protocol = replacements.get(PROTOCOL, PROTOCOL)
     arms, outside = CLAIM.split(proportions.select_arms_with_fault(tables, protocol, "partition"))
 
     def differ_while_parted(runs: pd.DataFrame) -> pd.Series[bool]:

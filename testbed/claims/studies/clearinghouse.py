@@ -127,8 +127,8 @@ def predict() -> dict[str, float]:
     return {MAIL: 1.0, BACKUP: 0.0, RETURNS: 1.0, DELETED: 0.0, LINK: 1.0}
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    protocol = replacements.get(PROTOCOL, PROTOCOL)
     arms = proportions.select_arms(tables, protocol)
     backed, mailed, deleted, kept = (
         list[ComparableRuns](),

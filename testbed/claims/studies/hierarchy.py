@@ -102,10 +102,10 @@ _RULES = (
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     findings = []
     for part, protocol, select_arms, assess in _RULES:
-        all_arms = select_arms(tables, stand_in.get(protocol, protocol))
+        all_arms = select_arms(tables, replacements.get(protocol, protocol))
         arms, outside = CLAIM.split(size_series.join_size_series(all_arms), part)
         findings += outside
         for arm in arms:

@@ -70,10 +70,10 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     findings = []
     for limit in LIMITS:
-        runs, control = limit.select_runs(tables, stand_in)
+        runs, control = limit.select_runs(tables, replacements)
         try:
             findings += _assess(limit, runs, control)
         except MissingRunsError as error:

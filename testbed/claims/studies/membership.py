@@ -137,8 +137,8 @@ def predict() -> dict[str, float]:
     return {KNOWN: 1.0, FALSE: 0.0, CONSTANT: 0.0, LINEAR: 1.0}
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    names = [stand_in.get(name, name) for name in (PROBING, DIGESTING)]
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    names = [replacements.get(name, name) for name in (PROBING, DIGESTING)]
     with_deaths = [
         arm for name in names for arm in proportions.select_arms(tables, name) if _has_deaths(arm)
     ]

@@ -107,7 +107,7 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     findings = []
     for part, protocol, measure, unit in (
         (
@@ -126,7 +126,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     ):
         arms = [
             arm
-            for arm in proportions.select_arms(tables, stand_in.get(protocol, protocol))
+            for arm in proportions.select_arms(tables, replacements.get(protocol, protocol))
             if get_killed_share(arm) is not None
         ]
         arms, outside = CLAIM.split(arms, part)
@@ -150,7 +150,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     findings += CLAIM.not_run(*missing, because=because)
     for part, (protocol, loss) in UNDER_LOSS.items():
         findings += _assess_deliveries_under_loss(
-            part, proportions.select_arms(tables, stand_in.get(protocol, protocol)), loss
+            part, proportions.select_arms(tables, replacements.get(protocol, protocol)), loss
         )
     return findings
 

@@ -101,9 +101,9 @@ def sum_between_modes(by_number: Floats) -> float:
     return float(by_number[(numbers >= FEW * nodes) & (numbers <= MOST * nodes)].sum())
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     findings: list[Finding] = []
-    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+    protocol = replacements.get(PROTOCOL, PROTOCOL)
     for evidence in dict.fromkeys(one.evidence for one in tables):
         alike = [one for one in tables if one.evidence == evidence]
         _, outside = CLAIM.split(selection.select_dissemination_arms(alike, protocol))

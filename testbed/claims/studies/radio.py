@@ -98,8 +98,8 @@ def predict() -> dict[str, float]:
     return {ALMOST: 1.0, HUMPS: 0.0, SAVED: 1 - HIGH, AWAKE: 0.5, PATIENT: 1.0}
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = proportions.select_arms(tables, stand_in.get(GOSSIP, GOSSIP))
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    arms = proportions.select_arms(tables, replacements.get(GOSSIP, GOSSIP))
     gossip, outside = CLAIM.split(arms, also=(assume.at_least("nodes", 100),))
     high = _filter_by_options(gossip, p=HIGH, copies=0)
     findings = [
@@ -115,7 +115,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
             sign=-1,
         ),
     ]
-    arms = proportions.select_arms(tables, stand_in.get(SLEEPING, SLEEPING))
+    arms = proportions.select_arms(tables, replacements.get(SLEEPING, SLEEPING))
     sleeping, cut_off = CLAIM.split(arms, also=(assume.watched(seconds=20),))
     findings += _assess_mean_difference(
         *(

@@ -92,8 +92,10 @@ def predict() -> dict[str, float]:
     return {ORDER: 1.0, APPLIED: 1.0, GROWS: 1.0, PURGED: 0.0}
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    killed = proportions.select_arms_with_fault(tables, stand_in.get(PROTOCOL, PROTOCOL), "kill")
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    killed = proportions.select_arms_with_fault(
+        tables, replacements.get(PROTOCOL, PROTOCOL), "kill"
+    )
     arms, outside = CLAIM.split([arm for arm in killed if len(arm.valid_runs) > 1])
 
     def have_one_order(runs: pd.DataFrame) -> pd.Series[bool]:

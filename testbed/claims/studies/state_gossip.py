@@ -94,8 +94,10 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    flipped = proportions.select_arms_with_fault(tables, stand_in.get(PROTOCOL, PROTOCOL), "flip")
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    flipped = proportions.select_arms_with_fault(
+        tables, replacements.get(PROTOCOL, PROTOCOL), "flip"
+    )
     arms, outside = CLAIM.split(flipped)
     bare = [arm for arm in arms if arm.options["checksum"] == "off"]
     checked = [arm for arm in arms if arm.options["checksum"] != "off"]

@@ -196,10 +196,10 @@ class Cell:
         return asdict(self) | {"ratio": self.ratio.value, "low": low, "high": high}
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
     skipping = [each for each in tables if is_twins_skip(each)]
     others = [each for each in tables if not is_twins_skip(each)]
-    findings = _judge_distributions(others, stand_in)
+    findings = _judge_distributions(others, replacements)
     if records := _assess_records(skipping):
         return [*findings, records]
     # The other parts may decide without it, as on a network whose hosts cannot skip.
@@ -211,10 +211,12 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return [*findings, *leave_out(_RECORDS, because=because)]
 
 
-def _judge_distributions(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+def _judge_distributions(
+    tables: Sequence[RunTables], replacements: Mapping[str, str]
+) -> list[Finding]:
     pairs = {
         protocol: pair_with_twins(
-            select_dissemination_arms(tables, stand_in.get(protocol, protocol))
+            select_dissemination_arms(tables, replacements.get(protocol, protocol))
         )
         for protocol, _ in _COMPARED
     }
@@ -233,7 +235,9 @@ def _judge_distributions(tables: Sequence[RunTables], stand_in: Mapping[str, str
         for (protocol, name), statistic in _COMPARED.items()
     ]
     return findings + [
-        _assess_replays(part, select_dissemination_arms(tables, stand_in.get(protocol, protocol)))
+        _assess_replays(
+            part, select_dissemination_arms(tables, replacements.get(protocol, protocol))
+        )
         for protocol, part in _REPLAY_PARTS.items()
     ]
 

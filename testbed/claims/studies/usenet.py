@@ -80,8 +80,8 @@ CLAIM = Claim(
 )
 
 
-def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    inn, asking, blind = (stand_in.get(name, name) for name in (INN, ASKING, BLIND))
+def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[Finding]:
+    inn, asking, blind = (replacements.get(name, name) for name in (INN, ASKING, BLIND))
     findings = [
         finding
         for name in (inn, asking)

@@ -122,7 +122,7 @@ def validate(
         results=results,
         variant=variant,
         settings=settings,
-        stand_ins=dict(map(_parse_replacement, replace)),
+        replacements=dict(map(_parse_replacement, replace)),
         seed=seed,
         resume=resume,
         hosts=False if simulate else hosts or None,

@@ -54,9 +54,10 @@ def _evaluate_again(
 ) -> list[Verdict]:
     names = [name for name in claims.names() if claims.load(name).CLAIM.id in claim_ids]
     if "experiment" not in manifest:  # a validation
-        # `stand_in` names the user's protocols that were tested in place of built-in ones.
-        stand_in = manifest.get("stand_in")
-        return claims.decide_claims([f for n in names for f in claims.on_runs(n, tables, stand_in)])
+        replacements = manifest.get("stand_in")
+        return claims.decide_claims(
+            [f for n in names for f in claims.on_runs(n, tables, replacements)]
+        )
     findings = [each for name in names for each in claims.on_experiment(name, tables[0])]
     return claims.decide_claims(findings)
 

@@ -83,7 +83,6 @@ def _evaluate_each_stage(
     stages = [keys[:place].count(key) for place, key in enumerate(keys)]
     for last in range(max(stages) + 1):
         so_far = [each for each, stage in zip(tables, stages, strict=True) if stage <= last]
-        # "stand_in" names the user's protocols that were tested in place of built-in ones.
         yield from claims.on_runs(name, so_far, manifest.get("stand_in"))
 
 

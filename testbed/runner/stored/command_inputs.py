@@ -128,7 +128,8 @@ def names_other_files(arguments: Arguments) -> bool:
 def list_path_arguments(arguments: Arguments) -> list[str]:
     """Returns the arguments that may contain paths."""
     lists = (arguments.get(key, ()) for key in ("protocols", "settings"))
-    # "stand_ins" maps each built-in protocol of a validation to the user's replacement.
+    # The stored key "stand_ins" maps each built-in protocol of a validation to the user's
+    # replacement.
     return [arguments.get("name") or "", *chain(*lists, arguments.get("stand_ins", {}).values())]
 
 

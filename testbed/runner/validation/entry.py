@@ -48,7 +48,7 @@ def validate(
     progress: Progress,
     variant: str = "default",
     settings: Sequence[str] = (),
-    stand_ins: Mapping[str, str] | None = None,
+    replacements: Mapping[str, str] | None = None,
     seed: int | None = None,
     resume: bool = False,
     cluster: ClusterWorkers | None = None,
@@ -62,7 +62,7 @@ def validate(
     uses idle CPU time during real-time emulation, and all cores afterwards. Experiments in virtual
     time run in parallel with each other and with that work.
 
-    `stand_ins` maps the protocol of a claim to another one (a name or a file), which is tested
+    `replacements` maps the protocol of a claim to another one (a name or a file), which is tested
     instead. With `resume`, experiments that the same validation finished before an interruption are
     not run again. A `cluster` emulates the experiments on other machines, several at a time.
     Without `hosts`, claims are tested only in simulation, as far as that is possible. Claims that
@@ -74,7 +74,7 @@ def validate(
 
     def make_plan(network_seed: int | None) -> Plan:
         with use_seed(network_seed):
-            return plans.make(claims, variant, settings, stand_ins or {}, hosts, named)
+            return plans.make(claims, variant, settings, replacements or {}, hosts, named)
 
     seed = choose_seed(seed, continues=resume)
     likely_seed = resumption.find_newest_seed(folder) if seed is None else seed
@@ -117,7 +117,9 @@ def _execute_plan(
 ) -> Outcome:
     executor = PlanExecutor(plan, resume_log, folder, progress, cluster)
     # A user who chose sizes or a protocol does not expect further sizes, which may take longest.
-    if (plan.request.get("settings") or plan.stand_in) and (added := plan.describe_added_sizes()):
+    if (plan.request.get("settings") or plan.replacements) and (
+        added := plan.describe_added_sizes()
+    ):
         progress.say(added)
     emulated_steps = [step for step in plan.steps if not (step.look or step.simulated)]
     progress.expect(sum(step.expected_s for step in executor.select_unfinished(emulated_steps)))
@@ -226,7 +228,7 @@ def _conclude_validation(
                 "runs": [str(resume_log.run_dirs[name]) for name in runs],
                 "spoilt": {name: str(path) for name, path in resume_log.late_run_dirs.items()},
                 "alphas": alphas,
-                "stand_in": plan.stand_in,
+                "stand_in": plan.replacements,
                 "engines": drawn_samples,
                 **({remedies.KEY: measured_remedies} if measured_remedies else {}),
                 **provenance.describe_environment(),

@@ -192,7 +192,7 @@ def _evaluate_on_runs(
         or claim_registry.on_runs(
             name,
             clocks.select_judged(tables),
-            plan.stand_in,
+            plan.replacements,
             left_out=plan.left_out,
             checks=plan.checks,
         )
@@ -222,7 +222,7 @@ def make_sampling_tasks(
             (skipped,) = claim_registry.load(name).CLAIM.skipped(because=because)
             return [replace(skipped, evidence="simulated")], []
         engines = ModelSampler(seed, times * FACTOR[plan.variant])
-        return claim_registry.on_samples(name, engines, plan.stand_in), engines.drawn
+        return claim_registry.on_samples(name, engines, plan.replacements), engines.drawn
 
     return {
         name: partial(draw_samples, name)

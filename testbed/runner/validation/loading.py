@@ -44,13 +44,13 @@ class ExperimentLoader:
         claims: Sequence[Claim],
         variant: str,
         settings: Sequence[str],
-        stand_ins: Mapping[str, str],
+        replacements: Mapping[str, str],
         *,
         hosts: bool,
         named: bool,
     ) -> None:
         self.claims, self.variant = claims, variant
-        self.settings, self.stand_ins = settings, stand_ins
+        self.settings, self.replacements = settings, replacements
         self._has_hosts = hosts
         self._keys = [*map(_get_setting_key, settings)]
         self._registered = [*dict.fromkeys(name for claim in claims for name in claim.experiments)]
@@ -64,7 +64,7 @@ class ExperimentLoader:
         # By default, only a named claim can lack experiments.
         judges_all = named or variant == "default"
         self.variant_of = _choose_variants(claims, self.documents, variant, judges_all)
-        self.has_program = any(map(programs.find, stand_ins.values()))
+        self.has_program = any(map(programs.find, replacements.values()))
         self.on_hosts = [*filter(self._is_meant_for_hosts, names)] if hosts else []
         self._simulated = [*filter(self._is_simulated, names)]
 
@@ -77,7 +77,7 @@ class ExperimentLoader:
     def check_replaced_protocols(self) -> None:
         """Raises `UsageError` if the user replaces a protocol that this validation does not run."""
         running = set[str]().union(*map(self._find_protocols, [*self.on_hosts, *self._simulated]))
-        for old in (old for old in self.stand_ins if old not in running):
+        for old in (old for old in self.replacements if old not in running):
             if not running and three_levels.SCALING in self.errors:
                 raise UsageError(f"{three_levels.CLAIM}: {self.errors[three_levels.SCALING]}")
             if any(old in self._find_protocols(name) for name in self.documents):
@@ -123,7 +123,7 @@ class ExperimentLoader:
             name,
             variant=self.variant,
             settings=[*self.settings, *more],
-            stand_ins=self.stand_ins,
+            replacements=self.replacements,
             reread=False,
         )
         of_user = ((cell.topology, cell.graph(), None) for cell in loaded.cells if cell.network)
@@ -133,7 +133,7 @@ class ExperimentLoader:
             warnings.warn(line, Notice, stacklevel=1)
         needed = self._find_protocols(name)
         used, spare = (
-            {programs.load(self.stand_ins.get(old, old)).name for old in names}
+            {programs.load(self.replacements.get(old, old)).name for old in names}
             for names in (needed, {*self.documents[name].names("protocol")} - needed)
         )
         cells = tuple(cell for cell in loaded.cells if cell.protocol not in spare - used)
@@ -146,7 +146,7 @@ class ExperimentLoader:
         loaded = missing_sizes.load_with_enough_sizes(
             partial(self.load, name), shipped, self.claims, self._keys
         )
-        return missing_sizes.pool_runs(loaded, document, self.claims, self._keys, self.stand_ins)
+        return missing_sizes.pool_runs(loaded, document, self.claims, self._keys, self.replacements)
 
     def _check_limits_are_unchanged(self) -> None:
         """Raises `UsageError` if the user changes what the limits' fixed predictions are about.
@@ -158,7 +158,7 @@ class ExperimentLoader:
             # Overlapping runs share a link's bursts, which then end sooner.
             if name == "concurrent" and setting.partition("=")[2].strip(" \"'") not in _SEQUENTIAL:
                 key = setting
-        if key or self.stand_ins:
+        if key or self.replacements:
             change = f"the setting {key}" if key else spelling.spell_option("replace")
             raise UsageError(
                 f"{cases.ID}: its predictions are for fixed conditions, so it does not accept "
@@ -177,7 +177,7 @@ class ExperimentLoader:
     def _explain_fixed_experiments(self) -> dict[str, str]:
         """Returns, by name, why an experiment is left out if it cannot take the user's settings or
         replaced protocols."""
-        if not (self.unmodelled or self.stand_ins):
+        if not (self.unmodelled or self.replacements):
             return {}
         key = self.unmodelled
         change = f"the setting {key}" if key else spelling.spell_option("replace")

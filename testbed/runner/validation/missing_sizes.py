@@ -64,7 +64,7 @@ def pool_runs(
     shipped: Document,
     claims: Sequence[Claim],
     chosen: Collection[str],
-    stand_ins: Mapping[str, str],
+    replacements: Mapping[str, str],
 ) -> Experiment:
     """Returns the experiment with more runs if the user chose a single group size: it gets up to as
     many hosts times runs as all sizes of the `shipped` file together. Only experiments that judge
@@ -76,7 +76,7 @@ def pool_runs(
     pooled.map_lists_to_sizes()
     defaults.pool_rounds(pooled)
     _pool_repeats(pooled)
-    replaced = {programs.load(new).name: old for old, new in stand_ins.items()}
+    replaced = {programs.load(new).name: old for old, new in replacements.items()}
 
     def with_more_runs(cell: Cell) -> Cell:
         key = "rounds" if cell.run.kind == "saturated" else "repeats"

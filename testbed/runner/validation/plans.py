@@ -113,7 +113,7 @@ class Plan:
     `divided` plan splits its runs by these shares."""
     left_out: tuple[str, ...]
     """Experiments that only other variants run or simulate."""
-    stand_in: Mapping[str, str]
+    replacements: Mapping[str, str]
     request: Mapping[str, Any] = field(default_factory=dict)
     needs_real_time: str = ""
     """What keeps a validation from skipping idle time."""
@@ -202,7 +202,7 @@ class Plan:
     def _count_copies(self, step: Step, look: int) -> int:
         """Returns how many times its planned runs a look adds to a step."""
         has_users_load = any(
-            cell.run.kind == "saturated" and cell.protocol in self.stand_in.values()
+            cell.run.kind == "saturated" and cell.protocol in self.replacements.values()
             for cell in step.experiment.cells
         )
         if has_users_load and not self.has_chosen_runs:
@@ -214,7 +214,7 @@ def make(
     claims: Sequence[str],
     variant: str,
     settings: Sequence[str],
-    stand_ins: Mapping[str, str],
+    replacements: Mapping[str, str],
     hosts: bool = True,
     named: bool = False,
 ) -> Plan:
@@ -225,14 +225,14 @@ def make(
     claims, a claim without experiments in this variant takes the experiments of a longer variant.
     """
     wanted: list[Claim] = [claim_registry.load(name).CLAIM for name in claims]
-    loader = ExperimentLoader(wanted, variant, settings, stand_ins, hosts=hosts, named=named)
+    loader = ExperimentLoader(wanted, variant, settings, replacements, hosts=hosts, named=named)
     if loader.has_program and not loader.on_hosts:
         raise UsageError(
             f"{', '.join(claims)}: tested only in simulation, which cannot run a program; choose "
             "a longer validation or another claim"
         )
     loader.check_replaced_protocols()
-    request = resumption.request_of(claims, variant, settings, stand_ins)
+    request = resumption.request_of(claims, variant, settings, replacements)
     if three_levels.SCALING in loader.errors and not named:
         # A claim without runs would only take a part of the other families' error rate.
         claims = [name for name in claims if name != three_levels.CLAIM]
@@ -241,7 +241,7 @@ def make(
     steps, obstacle = _choose_clocks(loader, _plan_on_hosts(loader, looks))
     steps += _plan_simulated_twins(loader, steps)
     steps += [Step(loaded, simulated=True) for loaded in loader.load_simulated()]
-    _check_stand_ins_are_used(stand_ins, steps, wanted)
+    _check_replacements_are_used(replacements, steps, wanted)
     steps += _plan_larger_sizes(loader, steps, on_hosts=hosts)
     return Plan(
         claims=tuple(claims),
@@ -249,7 +249,7 @@ def make(
         steps=tuple(steps),
         looks=looks if hosts or variant != DIVIDED else {},  # simulated runs are not divided
         left_out=loader.left_out,
-        stand_in={old: programs.load(new).name for old, new in stand_ins.items()},
+        replacements={old: programs.load(new).name for old, new in replacements.items()},
         request=request | ({} if hosts else {"simulated": True}),
         needs_real_time=obstacle,
         unmodelled=loader.unmodelled,
@@ -328,10 +328,10 @@ def _plan_larger_sizes(
     if usual is None or loader.has_program:
         return []
     protocols = {
-        programs.load(loader.stand_ins.get(old, old)).name
+        programs.load(loader.replacements.get(old, old)).name
         for claim in loader.claims
         if (old := larger_sizes.PROTOCOLS.get(claim.id))
-        if old in loader.stand_ins or loader.variant != "quick"
+        if old in loader.replacements or loader.variant != "quick"
     }
     load = partial(loader.load, larger_sizes.CONTINUES)
     larger = extension.plan_larger_sizes(usual.experiment, protocols, load, on_hosts=on_hosts)
@@ -349,15 +349,15 @@ def _drop_baseline_cells(step: Step, wanted: Sequence[Claim], run: Collection[st
     return replace(step, experiment=replace(step.experiment, cells=cells), baseline=baseline)
 
 
-def _check_stand_ins_are_used(
-    stand_ins: Mapping[str, str], steps: Sequence[Step], wanted: Sequence[Claim]
+def _check_replacements_are_used(
+    replacements: Mapping[str, str], steps: Sequence[Step], wanted: Sequence[Claim]
 ) -> None:
     """Raises `UsageError` for a replacement that is in no run, or whose runs no claim judges."""
     running: dict[str, set[str]] = {}
     for step in steps:
         for cell in step.experiment.cells:
             running.setdefault(cell.protocol, set()).add(step.experiment.name)
-    for old, new in stand_ins.items():
+    for old, new in replacements.items():
         experiments = running.get(programs.load(new).name)
         option = spelling.spell_entry("replace", old, new)
         if not experiments:

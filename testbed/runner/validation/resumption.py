@@ -150,16 +150,16 @@ def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> Resume
 
 
 def request_of(
-    claims: Sequence[str], variant: str, settings: Sequence[str], stand_ins: Mapping[str, str]
+    claims: Sequence[str], variant: str, settings: Sequence[str], replacements: Mapping[str, str]
 ) -> dict[str, Any]:
     """Returns a validation's request: the arguments and versions that must be equal for its runs to
     be judged together."""
-    files = [Path(name) for name in stand_ins.values() if Path(name).is_file()]
+    files = [Path(name) for name in replacements.values() if Path(name).is_file()]
     return {
         "claims": list(claims),
         "variant": variant,
         "settings": list(settings),
-        "stand_ins": dict(stand_ins),
+        "stand_ins": dict(replacements),
         "code": provenance.code_hash(files),
         "kernel": platform.release(),
         "python": platform.python_version(),

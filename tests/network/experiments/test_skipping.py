@@ -188,7 +188,7 @@ def test_a_wrong_choice_of_targets_is_noticed(tmp_path):
         progress=Progress(),
         variant="quick",
         settings=["nodes=8", "repeats=40", "horizon_rounds=8"],
-        stand_ins={"push": str(path)},
+        replacements={"push": str(path)},
         seed=1,
     )
     assert "clock = skip" in " ".join(list_texts(outcome.notes))
@@ -207,7 +207,7 @@ def test_a_validation_stays_open_if_the_clocks_disagree(tmp_path):
         progress=Progress(),
         variant="quick",
         settings=["nodes=8,12,16", "rounds=100"],
-        stand_ins={"push": str(mutant(tmp_path, line))},
+        replacements={"push": str(mutant(tmp_path, line))},
         seed=1,
     )
     assert "Real time disagrees" in " ".join(list_texts(outcome.notes))

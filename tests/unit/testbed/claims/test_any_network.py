@@ -73,8 +73,8 @@ def setting_for(mesh: Mesh, folder: Path) -> str:
     return f"topology={folder / 'mine.py'}"
 
 
-def judged(*tables: RunTables, **stand_in: str) -> dict[str, Verdict]:
-    rows = claims.judge(["C11", "C12"], tables, stand_in)
+def judged(*tables: RunTables, **replacements: str) -> dict[str, Verdict]:
+    rows = claims.judge(["C11", "C12"], tables, replacements)
     return {f"{row.claim} {row.part}": row for row in rows}
 
 

@@ -17,9 +17,9 @@ from tests import synthetic
 pytestmark = pytest.mark.long
 
 
-def verdicts(tables, **stand_in: str) -> dict[str, str]:
-    if stand_in:
-        rows = claims.judge(["C1"], [tables], stand_in)
+def verdicts(tables, **replacements: str) -> dict[str, str]:
+    if replacements:
+        rows = claims.judge(["C1"], [tables], replacements)
     else:
         rows = claims.decide_claims(claims.of_programs([tables]))
     return {f"{row.claim} {row.part}": row.verdict for row in rows}

@@ -96,14 +96,14 @@ def test_an_overlay_without_its_repairs_misses_the_margin_under_loss(
     assert whole[part] > claims.load("overlays").CLAIM.parts[part].margin.low > mute[part]
 
 
-def judged(asked: tuple[str, ...], folder: Path, **stand_in: str) -> dict[str, float]:
+def judged(asked: tuple[str, ...], folder: Path, **replacements: str) -> dict[str, float]:
     """What each part of the experiment's claim finds."""
     name, *settings = asked
-    files = {old: new for old, new in stand_in.items() if new.endswith(".py")}
-    stand_in |= {old: Path(new).stem for old, new in files.items()}
-    loaded = experiment.load(name, settings=settings, stand_ins=files)
+    files = {old: new for old, new in replacements.items() if new.endswith(".py")}
+    replacements |= {old: Path(new).stem for old, new in files.items()}
+    loaded = experiment.load(name, settings=settings, replacements=files)
     path = simulation.simulate(loaded, seed=1, folder=folder, progress=Progress())
     (claim,) = loaded.claims
-    found: list[Finding] = claims.load(claim).judge([run_directory.load(path)], stand_in)
+    found: list[Finding] = claims.load(claim).judge([run_directory.load(path)], replacements)
     assert_run_counts(found, [path])
     return {each.part: each.measured.value for each in found if each.measured is not None}

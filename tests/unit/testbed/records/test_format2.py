@@ -99,7 +99,7 @@ def test_an_unfinished_validation_goes_on_with_its_own_code_only(
 ) -> None:
     """Verdicts from two versions would be verdicts on neither; but the file is understood."""
     names = ("C1", "C11")
-    asked: dict[str, Any] = {"variant": "quick", "settings": SETTINGS, "stand_ins": {}}
+    asked: dict[str, Any] = {"variant": "quick", "settings": SETTINGS, "replacements": {}}
 
     def resumed() -> Outcome:
         return validate(names, folder=stored, progress=Progress(), resume=True, **asked)

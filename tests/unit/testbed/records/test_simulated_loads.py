@@ -222,8 +222,8 @@ def test_the_claim_holds_and_notices_a_wrong_link_and_a_wrong_protocol(tmp_path)
     sizes = {"nodes": [12, 24, 36, 48, 72], "rounds": rounds}
     tables = testbed.simulate("backbone", seed=1, results=tmp_path, plots=False, **sizes).tables
 
-    def verdicts(tables, **stand_in):
-        found = claims.load("backbone").judge([tables], stand_in)
+    def verdicts(tables, **replacements):
+        found = claims.load("backbone").judge([tables], replacements)
         return [row.verdict for row in claims.decide_claims(found)]
 
     assert verdicts(tables) == [VERIFIED] * 4

@@ -120,9 +120,9 @@ def test_a_protocol_without_a_fan_out_crashes_no_claim(tmp_path: Path) -> None:
         runs("nested_subnets", "nodes=16", "rounds=10"),
         runs("half_the_packets_die", "nodes=16", "round_s=0.5"),
     ]
-    stand_in = dict.fromkeys(("push", "pull", "topology_aware"), "mine")
+    replacements = dict.fromkeys(("push", "pull", "topology_aware"), "mine")
     for name in ("C2", "C3", "C9", "C18", "C21", "C22"):
-        rows = claims.judge([name], tables, stand_in)
+        rows = claims.judge([name], tables, replacements)
         assert any("has a fan_out" in row.assumption for row in rows), name
-    factors = {row.part: row.measured for row in claims.judge(["C5"], tables, stand_in)}
+    factors = {row.part: row.measured for row in claims.judge(["C5"], tables, replacements)}
     assert 1 < factors["same reliability"] < 4

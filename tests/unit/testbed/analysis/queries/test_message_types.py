@@ -41,8 +41,8 @@ def copied(name: str, folder: Path) -> str:
     return str(path)
 
 
-def measured(name: str, settings: tuple[str, ...], stand_ins: dict[str, str]) -> pd.DataFrame:
-    loaded = experiment.load(name, settings=settings, stand_ins=stand_ins)
+def measured(name: str, settings: tuple[str, ...], replacements: dict[str, str]) -> pd.DataFrame:
+    loaded = experiment.load(name, settings=settings, replacements=replacements)
     run = simulation.EventSimulation(loaded, 1, Progress())
     run.run()
     manifest = {"experiment": loaded.manifest(), **describe_message_types(loaded)}
@@ -60,8 +60,8 @@ def test_a_copy_has_the_metrics_of_the_protocol(protocol: str, tmp_path: Path) -
     assert own.notna().any()[["status_per_message" if protocol == "rmtp" else "t_last"]].all()
 
 
-def test_a_stand_in_runs_even_if_a_setting_names_the_protocol(tmp_path: Path) -> None:
+def test_a_replacement_runs_even_if_a_setting_names_the_protocol(tmp_path: Path) -> None:
     mine = copied("push", tmp_path)
-    loaded = experiment.load("latency", settings=["protocol=push"], stand_ins={"push": mine})
+    loaded = experiment.load("latency", settings=["protocol=push"], replacements={"push": mine})
     assert {cell.protocol_source for cell in loaded.cells} == {mine}
     assert loaded.cells[0].options["retention"] == "forever"  # as the experiment asks of push

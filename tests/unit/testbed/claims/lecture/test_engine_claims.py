@@ -198,7 +198,7 @@ def test_a_tree_that_ignores_its_k_is_refuted(
     assert verdicts("C14", right)[part] == {"refuted"}
 
 
-def test_a_stand_in_is_not_judged_by_the_model_of_another(right: ModelSampler) -> None:
+def test_a_replacement_is_not_judged_by_the_model_of_another(right: ModelSampler) -> None:
     rows = claims.judge(["C4"], [], {"push": "mine"}, right)
     assert [(row.verdict, row.part) for row in rows] == [(NOT_RUN, "all")]
     assert "there is no model of mine" in rows[0].reasons[0]

@@ -168,16 +168,16 @@ def test_the_limits_run_only_if_they_are_named() -> None:
 
 
 @pytest.mark.parametrize(
-    ("settings", "stand_ins", "named"),
+    ("settings", "replacements", "named"),
     [
         (["fan_out=3"], {}, "the setting fan_out"),
         (["concurrent=8"], {}, "the setting concurrent=8"),
         ([], {"push": "rumor"}, "--replace"),
     ],
 )
-def test_other_conditions_are_rejected(settings, stand_ins, named: str) -> None:
+def test_other_conditions_are_rejected(settings, replacements, named: str) -> None:
     with pytest.raises(UsageError, match=f"fixed conditions, so it does not accept {named};"):
-        plans.make(["limits"], "default", settings, stand_ins, named=True)
+        plans.make(["limits"], "default", settings, replacements, named=True)
 
 
 @pytest.mark.long

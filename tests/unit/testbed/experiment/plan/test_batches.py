@@ -108,8 +108,8 @@ def test_failure_detection_has_enough_draws_for_intervals_in_real_time() -> None
 
 
 def test_a_validation_shares_faults_only_for_the_shipped_push() -> None:
-    def count_draws(**stand_ins: str) -> set[int]:
-        steps = plans.make(["node_failure"], "quick", ["repeats=800"], stand_ins).steps
+    def count_draws(**replacements: str) -> set[int]:
+        steps = plans.make(["node_failure"], "quick", ["repeats=800"], replacements).steps
         return {len(drawn(c)) for step in steps for c in step.experiment.cells if c.faults}
 
     assert count_draws() == {2}

@@ -28,10 +28,10 @@ def larger_sizes(
     *,
     claims: Sequence[str] = ("C1",),
     settings: Sequence[str] = (),
-    stand_ins: Mapping[str, str] | None = None,
+    replacements: Mapping[str, str] | None = None,
     hosts: bool = False,
 ) -> list[int]:
-    plan = plans.make(claims, variant, settings, stand_ins or {}, hosts)
+    plan = plans.make(claims, variant, settings, replacements or {}, hosts)
     steps = [step for step in plan.steps_of(["latency"], look=1) if step.extends]
     assert all(step.simulated for step in steps)
     return sorted({cell.nodes for step in steps for cell in step.experiment.cells})
@@ -63,8 +63,8 @@ def test_the_default_validation_adds_sizes_and_on_hosts_simulates_the_whole_seri
 @pytest.mark.long
 def test_a_quick_validation_adds_a_size_only_for_a_replaced_protocol() -> None:
     assert larger_sizes("quick") == []
-    assert larger_sizes("quick", stand_ins={"push": "pull"}) == [1024]
-    assert larger_sizes("quick", claims=["C3"], stand_ins={"push": "pull"}) == []
+    assert larger_sizes("quick", replacements={"push": "pull"}) == [1024]
+    assert larger_sizes("quick", claims=["C3"], replacements={"push": "pull"}) == []
 
 
 @pytest.mark.long
@@ -81,5 +81,5 @@ def test_a_flood_is_not_simulated_in_larger_groups(tmp_path: Path) -> None:
     (file := tmp_path / "flood.py").write_text(FLOOD)
     with pytest.warns(Notice, match="no groups of 1,024 hosts or more .* too many messages"):
         assert not larger_sizes(
-            "quick", settings=["nodes=4,8,16,32,64"], stand_ins={"push": str(file)}
+            "quick", settings=["nodes=4,8,16,32,64"], replacements={"push": str(file)}
         )

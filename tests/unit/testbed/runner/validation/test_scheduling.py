@@ -170,6 +170,6 @@ def test_added_sizes_are_named_first_and_a_simulation_shows_its_progress(
     monkeypatch.setattr(simulation, "simulate", simulate_a_little)
     progress = Mock(Progress)
     with pytest.raises(UsageError, match="no step ends"):
-        judged(tmp_path, progress=progress, settings=(), stand_ins={"push": "pull"}, hosts=False)
+        judged(tmp_path, progress=progress, settings=(), replacements={"push": "pull"}, hosts=False)
     assert "59 runs with 1,024 hosts" in progress.say.call_args_list[0].args[0]
     progress.advance.assert_any_call(0.25)

@@ -29,12 +29,12 @@ def test_a_quick_validation_runs_both_experiments_on_hosts_of_one_lossy_network(
 @pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("settings", "stand_ins"),
+    ("settings", "replacements"),
     [(["nodes=8"], {}), (["fan_out=3"], {}), ([], {"topology_aware": "pull"})],
 )
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
-def test_other_conditions_leave_the_network_out_and_are_not_refused(settings, stand_ins) -> None:
-    plan = plans.make(["C12", "C22"], "quick", settings, stand_ins, hosts=False)
+def test_other_conditions_leave_the_network_out_and_are_not_refused(settings, replacements) -> None:
+    plan = plans.make(["C12", "C22"], "quick", settings, replacements, hosts=False)
     assert {*plan.left_out} == {"nested_subnets", *EXPERIMENTS}
 
 
@@ -71,12 +71,14 @@ def test_the_hierarchy_is_emulated_in_virtual_time_up_to_its_largest_size(varian
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("settings", "stand_ins"), [(["fan_out=3"], {}), ([], {"topology_aware": "pull"})]
+    ("settings", "replacements"), [(["fan_out=3"], {}), ([], {"topology_aware": "pull"})]
 )
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
-def test_a_skipped_hierarchy_changes_no_other_experiment_or_error_rate(settings, stand_ins) -> None:
+def test_a_skipped_hierarchy_changes_no_other_experiment_or_error_rate(
+    settings, replacements
+) -> None:
     without, default = (
-        plans.make(names, "quick", settings, stand_ins, hosts=False)
+        plans.make(names, "quick", settings, replacements, hosts=False)
         for names in (["C12"], ["C12", "hierarchy"])
     )
     assert [step.name for step in default.steps] == [step.name for step in without.steps]

@@ -145,8 +145,8 @@ def test_the_page_of_a_validation_reuses_its_analysis(tmp_path: Path, monkeypatc
     assert page.experiments
 
 
-def protocols(names: list[str], variant: str, **stand_ins: str) -> dict[str, set[str]]:
-    plan = plans.make(names, variant, ["clock=real"], stand_ins)
+def protocols(names: list[str], variant: str, **replacements: str) -> dict[str, set[str]]:
+    plan = plans.make(names, variant, ["clock=real"], replacements)
     return {step.name: {cell.protocol for cell in step.experiment.cells} for step in plan.steps}
 
 
@@ -340,12 +340,12 @@ def test_a_replacement_that_would_not_be_judged_is_refused(
 def test_a_claim_judges_the_replacement_of_each_protocol_that_is_not_shown_only(name: str) -> None:
     claim, asked = claims.load(name).CLAIM, set()
 
-    class StandIns(dict[str, str]):
+    class Replacements(dict[str, str]):
         def get(self, old, default=None):
             asked.add(old)
             return default
 
-    claims.load(name).judge([], StandIns())
+    claims.load(name).judge([], Replacements())
     running = {
         protocol
         for each in claim.experiments
