@@ -107,7 +107,7 @@ def sample_loads(cell: Cell, load: float) -> Draw:
 
 
 def judge_log(growth: Growth, level: float) -> str:
-    if log_law.list_doubts(growth):
+    if log_law.list_no_support_reasons(growth):
         return STUCK if log_law.suggest_remedy(growth) else INCONCLUSIVE
     return SUPPORTED if growth.exponent.p_below(rules.EXPONENT_SUPPORTS) < level else INCONCLUSIVE
 

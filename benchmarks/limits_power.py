@@ -48,7 +48,7 @@ def main() -> None:
     critical = normal.inv_cdf(1 - ALPHA * DOUBLING[0] / claim.tests)
     print(f"{'test':<34}{'value':>7}{'error':>7}{'runs':>6}{'needed':>8}{'power':>8}")
     for each in findings:
-        assert isinstance(each.measured, Estimate) and each.margin, each.blocks
+        assert isinstance(each.measured, Estimate) and each.margin, each.no_verdict_reasons
         value = each.measured.value if each.part.endswith(CONTROL) else each.predicted
         assert isinstance(value, float)
         error = each.measured.se * value / each.measured.value

@@ -27,7 +27,7 @@ from testbed.verdicts import assumptions as assume
 from testbed.verdicts import predicted_load, rules, selection, size_tests
 from testbed.verdicts.claim import Claim
 from testbed.verdicts.selection import ComparableRuns
-from testbed.verdicts.size_series import list_size_blocks
+from testbed.verdicts.size_series import list_size_problems
 from testbed.verdicts.verdict import ALPHA, Finding
 
 NO_MODEL = "a program may send differently from push, so the push model does not apply"
@@ -64,9 +64,13 @@ def _judge_latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
         # The wait does not excuse missed hosts, so their refutation stands.
         is_incomplete = growth.refutation == size_tests.Reach.from_arm(arm).refutation
         if late := _describe_wait(tables, arm):
-            growth = replace(growth, shown="", remedy="", doubts=(), notes=(), details=())
+            growth = replace(
+                growth, shown="", remedy="", no_support_reasons=(), notes=(), details=()
+            )
             if not (is_incomplete and growth.p_refute <= ALPHA):
-                growth = replace(growth, exponent=None, blocks=(late, *growth.blocks))
+                growth = replace(
+                    growth, exponent=None, no_verdict_reasons=(late, *growth.no_verdict_reasons)
+                )
         grown = growth.report(math.nan)
         words = f"A multicast of {program} reaches all N hosts in a time that grows like log N."
         findings.append(replace(claim.finding("form", arm, **grown), statement=words))
@@ -103,7 +107,9 @@ def _judge_reach(claim: Claim, part: str, arm: ComparableRuns, words: str) -> Fi
     """Returns the finding on the share of the runs in which a multicast reaches every correct node.
     `words` replaces the claim's statement."""
     reach = size_tests.Reach.from_arm(arm).report("fraction of runs that reach every live node")
-    finding = _adapt_claim(claim, assume.CONNECTED).finding(part, arm, blocks=arm.blocks(), **reach)
+    finding = _adapt_claim(claim, assume.CONNECTED).finding(
+        part, arm, no_verdict_reasons=arm.list_problems(), **reach
+    )
     return replace(finding, statement=words)
 
 
@@ -118,15 +124,17 @@ def _judge_core_load(tables: Sequence[RunTables], program: str) -> list[Finding]
     unit = "period" if by_rate else "multicast"
     for whole in selection.select_spreading_arms(tables, program):
         arm = replace(whole, rows=whole.rows[whole.rows[metric].notna()])
-        blocks = list(arm.blocks(least=2))
+        problems = list(arm.list_problems(least=2))
         if not by_rate:
-            blocks = [*dict.fromkeys(_explain_missing_totals(tables, whole)), *blocks]
-        loads = {} if blocks else {n: estimates.mean(arm.values(metric, n)) for n in arm.sizes}
+            problems = [*dict.fromkeys(_explain_missing_totals(tables, whole)), *problems]
+        loads = {} if problems else {n: estimates.mean(arm.values(metric, n)) for n in arm.sizes}
         growth = Growth(loads)
         shown = growth.describe("the core load") if growth.has_enough_sizes else ""
-        blocks += list_size_blocks(arm)
-        if blocks:
-            findings.append(claim.finding("form", arm, blocks=tuple(blocks), shown=shown))
+        problems += list_size_problems(arm)
+        if problems:
+            findings.append(
+                claim.finding("form", arm, no_verdict_reasons=tuple(problems), shown=shown)
+            )
             continue
         finding = claim.finding(
             "form",
@@ -134,7 +142,7 @@ def _judge_core_load(tables: Sequence[RunTables], program: str) -> list[Finding]
             predicted=1.0,
             measured=growth.exponent,
             shown=shown,
-            doubts=() if growth.law == LINEAR else (predicted_load.NOT_LINEAR,),
+            no_support_reasons=() if growth.law == LINEAR else (predicted_load.NOT_LINEAR,),
             unit=f"growth exponent of packets per {unit}",
             notes=(", ".join(f"N={n}: {load.value:.1f}" for n, load in loads.items()),),
         )

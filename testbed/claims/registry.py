@@ -19,7 +19,7 @@ from testbed.records.tables import RunTables
 from testbed.verdicts import larger_sizes, verdict
 from testbed.verdicts.claim import WHOLE_CLAIM, Claim
 from testbed.verdicts.claim_standing import Standing, decide_standing
-from testbed.verdicts.user_protocols import list_failure_doubts, list_payload_blocks
+from testbed.verdicts.user_protocols import list_failure_warnings, list_payload_problems
 from testbed.verdicts.user_protocols import list_user_protocols as users
 lazy from testbed.claims import program_claims
 
@@ -199,7 +199,7 @@ def _fill_in_clock(finding: verdict.Finding, tables: Sequence[RunTables]) -> ver
 def _skip_if_without_runs(finding: verdict.Finding, because: str) -> verdict.Finding:
     if finding.runs or finding.assumption:
         return finding
-    return replace(finding, blocks=(), skipped=because)
+    return replace(finding, no_verdict_reasons=(), skipped=because)
 
 
 def _attribute_to_user(
@@ -208,8 +208,9 @@ def _attribute_to_user(
     judged: Sequence[RunTables],
     tables: Sequence[RunTables],
 ) -> list[verdict.Finding]:
-    """Marks findings as being about a user's protocol, and adds blocks and doubts if that protocol
-    skips the payload or has errors. Drops all checks but that of the targets."""
+    """Marks findings as being about a user's protocol, and adds reasons against a verdict or
+    against support if that protocol skips the payload or has errors. Drops all checks but that of
+    the targets."""
     # All other checks compare agents and network with a model of the claim's own protocol.
     asked = [each for each in findings if not each.check or each.part == target_check.CHECK]
     named = [replace(each, own=each.conditions["protocol"]) for each in asked]
@@ -217,8 +218,8 @@ def _attribute_to_user(
     return [
         replace(
             each,
-            blocks=(*list_payload_blocks(judged, each.own), *each.blocks),
-            doubts=(*list_failure_doubts(others, each.own), *each.doubts),
+            no_verdict_reasons=(*list_payload_problems(judged, each.own), *each.no_verdict_reasons),
+            no_support_reasons=(*list_failure_warnings(others, each.own), *each.no_support_reasons),
         )
         for each in widen_for_shared_faults(named, judged)
     ]
@@ -360,7 +361,7 @@ def _report_claim_error(module: ModuleType, error: Exception) -> list[verdict.Fi
     claim: Claim = module.CLAIM
     reason = warn_plugin_failed(f"claim {claim.id} is", error, module.__file__)
     return [
-        claim.finding(part, blocks=(f"its claim file raised an error: {reason}",))
+        claim.finding(part, no_verdict_reasons=(f"its claim file raised an error: {reason}",))
         for part in claim.parts
     ]
 

@@ -53,7 +53,7 @@ class GrowthVerdicts:
 
     def confirm(self, arm: ComparableRuns, growth: growth_classes.Growth) -> bool:
         """Returns whether the rate that fits an arm's means may be stated."""
-        if growth.law == growth_classes.UNDECIDED or arm.blocks():
+        if growth.law == growth_classes.UNDECIDED or arm.list_problems():
             return False
         rows = self._list_rows(arm)
         claimed = []

@@ -241,13 +241,15 @@ class Claim:
         frame = size_tests.apply_size_tests(frame, each_size)
         if arm is not None:
             frame = _make_arm_fields(arm) | frame
-            if registered.needs_sizes and frame.get("blocks"):
+            if registered.needs_sizes and frame.get("no_verdict_reasons"):
                 frame["remedy"] = _suggest_more_sizes(arm)
             if frame.get("p_refute", 1) <= ALPHA and {"cell", "seed"} <= {*arm.rows}:
                 runs = arm.unfinished
                 frame["unfinished_runs"] = frozenset(zip(runs["cell"], runs["seed"], strict=True))
-            if not registered.check and (doubts := load_samples.list_doubts(arm.valid_runs)):
-                frame["doubts"] = (*frame.get("doubts", ()), *doubts)
+            if not registered.check and (
+                reasons := load_samples.list_no_support_reasons(arm.valid_runs)
+            ):
+                frame["no_support_reasons"] = (*frame.get("no_support_reasons", ()), *reasons)
             timed = LONG_HORIZON in (*self.requires, *registered.requires)
             if timed and "measured" in frame and (missed := len(arm.unfinished)):
                 left_out = (
@@ -288,12 +290,12 @@ class Claim:
         """
         if outside := self.outside(part, *arms):
             return outside
-        blocks = [text for arm in arms for text in arm.blocks()]
-        if not blocks and any(ratio.value == math.inf for ratio in ratios.values()):
+        problems = [text for arm in arms for text in arm.list_problems()]
+        if not problems and any(ratio.value == math.inf for ratio in ratios.values()):
             reach = size_tests.Reach.from_arm(arms[0])
             if reach.p_refute <= SURE_ALPHA:
                 return self.finding(part, arms[0], refutation=reach.refutation, **reach.report())
-        blocks = blocks or [
+        problems = problems or [
             f"{name}: no ratio, because a run ended before it reached all nodes"
             for name, ratio in ratios.items()
             if not math.isfinite(ratio.value)
@@ -304,9 +306,9 @@ class Claim:
             "runs": sum(arm.runs for arm in arms),
             "voided": sum(arm.voided for arm in arms),
         }
-        if blocks or not ratios:
-            why = tuple(dict.fromkeys(blocks)) or ("no sizes in common",)
-            return self.finding(part, arms[0], blocks=why, **frame)
+        if problems or not ratios:
+            why = tuple(dict.fromkeys(problems)) or ("no sizes in common",)
+            return self.finding(part, arms[0], no_verdict_reasons=why, **frame)
         words = ", ".join(f"{name}: {ratio.value:.2f}" for name, ratio in ratios.items())
         measured = pooled_ratio(list(ratios.values()))
         low, high = self.parts[part].margin
@@ -350,7 +352,7 @@ class Claim:
 
     def not_run(self, *parts: str, because: str) -> list[Finding]:
         """Returns a blocked finding with this reason for each part that has no runs."""
-        return [self.finding(part, blocks=(f"not run: {because}",)) for part in parts]
+        return [self.finding(part, no_verdict_reasons=(f"not run: {because}",)) for part in parts]
 
 
 def describe_arm_conditions(arm: ComparableRuns) -> dict[str, Any]:

@@ -34,7 +34,7 @@ class Omission(NamedTuple):
     """Something that the measurement of a saturated load leaves out, and its remedy."""
 
     reason: str
-    blocks: bool = False
+    prevents_verdict: bool = False
     """Whether the load is biased in an unknown direction, and decides nothing. Otherwise it may
     refute, but not support."""
     settings: tuple[tuple[str, int], ...] = ()
@@ -48,22 +48,22 @@ _OF_SPREAD = "measure packets per multicast with the experiment latency"
 _OMISSIONS = {
     "spreading": Omission(
         "some hosts had not received the multicast by the end of the warm-up; raise warmup_rounds",
-        blocks=True,
+        prevents_verdict=True,
         settings=_WARM_UP,
     ),
     "divided": Omission(
         "the runs were too short, and may have missed a timer or measured only the start; run the "
         "experiment again",
-        blocks=True,
+        prevents_verdict=True,
     ),
     "later_rounds": Omission(
         "the load changed during the runs; raise warmup_rounds or rounds",
-        blocks=True,
+        prevents_verdict=True,
         settings=_WARM_UP,
     ),
     "silent": Omission(
         f"all hosts stopped sending during the warm-up; {_OF_SPREAD}",
-        blocks=True,
+        prevents_verdict=True,
         needs_per_multicast_count=True,
     ),
     "first_copies": Omission(
@@ -132,7 +132,9 @@ def annotate_batches(tables: RunTables) -> pd.DataFrame:
                 keys.append("divided")
             if timer := independent_runs.find_biasing_timer(tables, index, valid):
                 reason = "; ".join(recurring_timers.describe_bias(timer))
-                timers[index] = Omission(reason, blocks=True, settings=(*timer["needs"].items(),))
+                timers[index] = Omission(
+                    reason, prevents_verdict=True, settings=(*timer["needs"].items(),)
+                )
                 keys.remove("slow_timers")
             # The user's own short runs have a true load, unless they saw no packet at all. A
             # script's cell does not record whether the user chose their length.
@@ -183,23 +185,23 @@ def list_omissions(rows: pd.DataFrame) -> list[Omission]:
     found = [omission for key, omission in _OMISSIONS.items() if key in keys]
     timers = [each for each in dict.fromkeys(rows.get("timer", ())) if isinstance(each, Omission)]
     if timers:  # they may look like any of the other biases
-        found = [*timers, *(each for each in found if not each.blocks)]
-    if "first_copies" in keys and any(each.blocks for each in found):
+        found = [*timers, *(each for each in found if not each.prevents_verdict)]
+    if "first_copies" in keys and any(each.prevents_verdict for each in found):
         # It comes first, because no remedy of the others would let a claim hold.
         first = _OMISSIONS["first_copies"]
-        return [first._replace(blocks=True), *(each for each in found if each != first)]
+        return [first._replace(prevents_verdict=True), *(each for each in found if each != first)]
     return found
 
 
-def list_blocks(rows: pd.DataFrame) -> tuple[str, ...]:
+def list_no_verdict_reasons(rows: pd.DataFrame) -> tuple[str, ...]:
     """Returns the reasons against any verdict on the load in some rows of `annotate_batches`."""
-    return tuple(each.reason for each in list_omissions(rows) if each.blocks)
+    return tuple(each.reason for each in list_omissions(rows) if each.prevents_verdict)
 
 
-def list_doubts(rows: pd.DataFrame) -> tuple[str, ...]:
+def list_no_support_reasons(rows: pd.DataFrame) -> tuple[str, ...]:
     """Returns the reasons against supporting a claim on the load in these rows. They still allow a
     refutation."""
-    return tuple(each.reason for each in list_omissions(rows) if not each.blocks)
+    return tuple(each.reason for each in list_omissions(rows) if not each.prevents_verdict)
 
 
 def suggest_settings(tables: RunTables, cell: int, rows: pd.DataFrame) -> dict[str, int]:

@@ -22,7 +22,7 @@ def describe_growth(growth: Growth, subject: str) -> str:
     )
 
 
-def list_doubts(growth: Growth, rule_out: str = SQRT) -> list[str]:
+def list_no_support_reasons(growth: Growth, rule_out: str = SQRT) -> list[str]:
     """Returns at most one reason why the means do not show O(log N), or do not rule out the law
     `rule_out`. A mean that is constant or falls is O(log N), too."""
     if not growth.has_enough_sizes:
@@ -45,7 +45,7 @@ def suggest_remedy(growth: Growth) -> str:
     more runs may help."""
     if any(mean.value == 0 for mean in growth.means.values()):
         return "the multicast took no time; give the links a delay"
-    if growth.has_enough_sizes and list_doubts(growth) and growth.surely_exceeds_log:
+    if growth.has_enough_sizes and list_no_support_reasons(growth) and growth.surely_exceeds_log:
         return "look for a step of the protocol, or a path, that takes longer in larger groups"
     return ""
 

@@ -111,7 +111,7 @@ def predicted_growth(arm: ComparableRuns, law: str) -> Growth:
 
 def measured_growth(arm: ComparableRuns) -> Growth:
     """Returns how the counted load of the core grows with the arm's sizes. Call it only if
-    `list_blocks` finds nothing."""
+    `list_problems` finds nothing."""
     return Growth({n: arm.core_load(n) for n in arm.sizes})
 
 
@@ -133,9 +133,9 @@ def estimate_ratio_to_prediction(arm: ComparableRuns, predicted: Mapping[int, fl
     return load_samples.estimate_rate(rows, rows["core_packets"], expected)
 
 
-def list_blocks(arm: ComparableRuns, predicted: Mapping[int, float]) -> tuple[str, ...]:
+def list_problems(arm: ComparableRuns, predicted: Mapping[int, float]) -> tuple[str, ...]:
     """Returns the reasons against any verdict on the load of the core."""
-    if reasons := arm.blocks(least=1):
+    if reasons := arm.list_problems(least=1):
         return reasons
     for nodes in arm.sizes:
         counted = arm.values("core_packets", nodes).sum()

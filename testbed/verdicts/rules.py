@@ -61,8 +61,8 @@ class LogGrowth:
     complete: estimates.Proportion
     p_support: float
     p_refute: float
-    blocks: tuple[str, ...]
-    doubts: tuple[str, ...]
+    no_verdict_reasons: tuple[str, ...]
+    no_support_reasons: tuple[str, ...]
     refutation: str
     notes: tuple[str, ...]
     details: tuple[Mapping[str, Any], ...] = ()
@@ -88,8 +88,8 @@ class LogGrowth:
             **self.reach,
             "p_support": self.p_support,
             "p_refute": self.p_refute,
-            "blocks": self.blocks,
-            "doubts": self.doubts,
+            "no_verdict_reasons": self.no_verdict_reasons,
+            "no_support_reasons": self.no_support_reasons,
             "refutation": self.refutation,
             "notes": self.notes,
             "details": self.details,
@@ -122,25 +122,27 @@ def assess_log_growth(
     finished = {n: _sample_finished_runs(arm, column, n) for n in arm.sizes}
     reach = size_tests.Reach.from_arm(arm, column)
     notes = [reach.describe()]
-    blocks = list(arm.blocks())
+    no_verdict_reasons = list(arm.list_problems())
     cut_sizes = [*cut_short.count_by_size(arm, column)]
-    doubts = _explain_unproven_reach(arm, column, reach) or [*cut_short.list_reasons(arm, column)]
-    has_means = not blocks and all(len(t) > 1 for t in finished.values())
+    no_support_reasons = _explain_unproven_reach(arm, column, reach) or [
+        *cut_short.list_reasons(arm, column)
+    ]
+    has_means = not no_verdict_reasons and all(len(t) > 1 for t in finished.values())
     means = {n: estimates.mean(t) for n, t in finished.items()} if has_means else {}
     growth = growth_classes.Growth(means)
     shown = ""
-    if growth.has_enough_sizes and not doubts:
+    if growth.has_enough_sizes and not no_support_reasons:
         shown = log_law.describe_growth(growth, subject)
     has_sizes = len(finished) >= LEAST_SIZES and max(finished) >= LEAST_SPAN * min(finished)
     if not has_sizes and reach.p_refute > growth_classes.SURE_ALPHA:  # missed hosts need no series
-        blocks.append(
+        no_verdict_reasons.append(
             f"sizes {arm.sizes}: needs at least {LEAST_SIZES} sizes, with the largest at least "
             f"{LEAST_SPAN} times the smallest"
         )
     measured, p_exponent = None, (1.0, 1.0)
-    if means and has_sizes and not blocks:
+    if means and has_sizes and not no_verdict_reasons:
         measured = growth.exponent
-        doubts += log_law.list_doubts(growth, rule_out)
+        no_support_reasons += log_law.list_no_support_reasons(growth, rule_out)
         notes += log_law.list_notes(growth)
         p_exponent = (
             measured.p_below(EXPONENT_SUPPORTS + higher_by),
@@ -148,7 +150,7 @@ def assess_log_growth(
         )
         if cut_sizes and min(cut_sizes) < geometric_mean(arm.sizes):
             p_exponent = (1.0, 1.0)
-    blocks += _list_small_group_blocks(arm, measured)
+    no_verdict_reasons += _list_small_group_problems(arm, measured)
     incomplete = reach.p_refute <= p_exponent[1]
     is_too_slow = not incomplete and p_exponent[1] < growth_classes.MISFIT_ALPHA
     of_reach = _report_reach(reach, column, has_exponent=bool(measured), is_too_slow=is_too_slow)
@@ -158,13 +160,13 @@ def assess_log_growth(
         complete=reach.pooled(),
         p_support=max(reach.p_support, p_exponent[0]),
         p_refute=min(1.0, 2 * min(reach.p_refute, p_exponent[1])),
-        blocks=tuple(blocks),
-        doubts=tuple(doubts),
+        no_verdict_reasons=tuple(no_verdict_reasons),
+        no_support_reasons=tuple(no_support_reasons),
         refutation=reach.refutation if incomplete else _FASTER,
         notes=tuple(notes),
         details=tabulate_by_size(means) if measured else (),
         shown=shown,
-        remedy="" if blocks else remedy,
+        remedy="" if no_verdict_reasons else remedy,
         reach=of_reach,
         exceeds_log=bool(measured) and growth.has_enough_sizes and growth.surely_exceeds_log,
     )
@@ -191,7 +193,9 @@ def _explain_unproven_reach(arm: ComparableRuns, column: str, reach: size_tests.
     return [f"only {finished} of {total} runs with {nodes:,} hosts reached {goal}"]
 
 
-def _list_small_group_blocks(arm: ComparableRuns, exponent: estimates.Estimate | None) -> list[str]:
+def _list_small_group_problems(
+    arm: ComparableRuns, exponent: estimates.Estimate | None
+) -> list[str]:
     """Returns a reason against any verdict if too small a group may explain a high exponent."""
     least = LEAST_GROUP * max(2, arm.conditions.get("fan_out") or 0)
     if exponent and exponent.value > EXPONENT_REFUTES and (smallest := min(arm.sizes)) < least:

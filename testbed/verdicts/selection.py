@@ -182,7 +182,7 @@ class ComparableRuns:
         free = {*_list_free_settings(self, other), *but}
         return alike and same and _are_one_series(self.cells, other.cells, free)
 
-    def blocks(self, least: int = MIN_RUNS_PER_CELL) -> tuple[str, ...]:
+    def list_problems(self, least: int = MIN_RUNS_PER_CELL) -> tuple[str, ...]:
         """Returns the reasons against any verdict on the arm, such as too many voided runs, or
         fewer than `least` healthy runs of a size."""
         reasons = list(dict.fromkeys(text for text in self.rows["unhealthy"] if text))
@@ -197,7 +197,7 @@ class ComparableRuns:
                 reasons.append(
                     f"{name}: {left} healthy {unit}, fewer than {least}; use more repeats"
                 )
-        return (*reasons, *load_samples.list_blocks(self.rows))
+        return (*reasons, *load_samples.list_no_verdict_reasons(self.rows))
 
 
 def _list_free_settings(*arms: ComparableRuns) -> set[str]:

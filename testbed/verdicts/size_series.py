@@ -71,7 +71,7 @@ def _merge_arms(arms: Sequence[ComparableRuns]) -> ComparableRuns:
     )
 
 
-def list_size_blocks(
+def list_size_problems(
     arm: ComparableRuns, span: int = 1, sizes: int = rules.LEAST_SIZES
 ) -> tuple[str, ...]:
     """Returns a reason against a verdict on growth if the arm has fewer than `sizes` sizes, or its
@@ -110,10 +110,10 @@ def report_too_few_sizes(
     """Returns None if the arm has enough sizes to show growth. Otherwise returns a finding that is
     blocked on the shipped `two_subnets`, and skipped on other networks, which may have no further
     sizes. `span` is the required ratio of the largest size to the smallest."""
-    if not (blocks := list_size_blocks(arm, span)):
+    if not (problems := list_size_problems(arm, span)):
         return None
     if _is_on_shipped_two_subnets(arm):
-        return claim.finding(part, arm, blocks=blocks)
+        return claim.finding(part, arm, no_verdict_reasons=problems)
     assumed = (
         f"there are enough sizes to measure growth: at least {rules.LEAST_SIZES}, with the "
         f"largest at least {rules.LEAST_SPAN} times the smallest"

@@ -36,7 +36,7 @@ def list_user_protocols(tables: Sequence[RunTables]) -> list[str]:
     return sorted(files.difference(*map(program_runs.get_programs, tables)))
 
 
-def list_payload_blocks(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
+def list_payload_problems(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
     """Returns a reason against any verdict if the protocol delivers without sending the source's
     payload; otherwise ()."""
     cells = (c for each in tables for c in each.manifest.get("experiment", {}).get("cells", ()))
@@ -45,7 +45,7 @@ def list_payload_blocks(tables: Sequence[RunTables], protocol: str) -> tuple[str
     return (f"{protocol} never sends the source's bytes; set ENCODES = True if it encodes them",)
 
 
-def list_failure_doubts(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
+def list_failure_warnings(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
     """Returns a reason against support if errors in the protocol's code voided too many runs of one
     of these experiments; otherwise (). Other experiments may hide its error: in a saturated run, no
     node has to deliver."""
@@ -82,7 +82,7 @@ def describe_against_push(
     for protocol in list_user_protocols(tables):
         arms = select_dissemination_arms(tables, protocol)
         arms.sort(key=lambda arm: (arm.rows["directory"].min(), arm.rows["cell"].min()))
-        if len(arms) > max_variants or list_payload_blocks(tables, protocol):
+        if len(arms) > max_variants or list_payload_problems(tables, protocol):
             continue
         names = name_arms(arms) if name_arms else [protocol] * len(arms)
         for arm, name in zip(map(fill_push_defaults, arms), names, strict=True):

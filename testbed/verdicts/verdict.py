@@ -79,9 +79,9 @@ class Finding:
     """The p-value of the test that the part is false. A small value refutes it."""
     skipped: str = ""
     """The reason why the part was not tested; empty if it was."""
-    blocks: tuple[str, ...] = ()
+    no_verdict_reasons: tuple[str, ...] = ()
     """Reasons why the runs can neither support nor refute the part, such as too many void runs."""
-    doubts: tuple[str, ...] = ()
+    no_support_reasons: tuple[str, ...] = ()
     """Reasons why the runs cannot support the part, although they can still refute it."""
     refutation: str = ""
     """The fact that refutes the claim, if the measured number alone does not explain it."""
@@ -318,7 +318,7 @@ def _make_verdict(
         if support.rejected or refute.rejected
         else _estimate_more_runs(finding, 1 - 2 * support.alpha)
     )
-    is_decided = refute.rejected or (support.rejected and not finding.doubts)
+    is_decided = refute.rejected or (support.rejected and not finding.no_support_reasons)
     needs = {} if is_decided else _suggest_run_length(finding, more, 1 - 2 * support.alpha)
     word, reasons = _choose_verdict_and_reasons(
         finding, support, refute, _advise_on_more_runs(finding, more, needs)
@@ -344,7 +344,7 @@ def _make_verdict(
         parts=parts,
         more_runs=more,
         needs=needs,
-        blocked=bool(finding.blocks),
+        blocked=bool(finding.no_verdict_reasons),
         refutation_predicted=_is_refutation_predicted(finding),
     )
 
@@ -360,8 +360,8 @@ def _estimate_more_runs(finding: Finding, level: float) -> int:
     bound = min(finding.margin, key=lambda bound: abs(value - bound))
     room = abs(value - bound)
     if (
-        finding.blocks
-        or finding.doubts
+        finding.no_verdict_reasons
+        or finding.no_support_reasons
         or finding.skipped
         or finding.remedy
         or not 0 < high - low < math.inf > room > 0
@@ -379,7 +379,7 @@ def _suggest_run_length(finding: Finding, more: int, level: float) -> dict[str, 
     """Returns the values of `repeats` or `rounds` that are likely to decide a finding; {} if more
     runs would not help, or if `Finding.length` names no setting. `more` is the estimated number of
     further runs needed."""
-    if finding.blocks or finding.skipped or finding.remedy:
+    if finding.no_verdict_reasons or finding.skipped or finding.remedy:
         return {}
     interval = finding.measured.interval(level) if finding.measured else None
     margin = finding.margin
@@ -390,8 +390,9 @@ def _suggest_run_length(finding: Finding, more: int, level: float) -> dict[str, 
 
 
 def _advise_on_more_runs(finding: Finding, more: int, needs: Mapping[str, int]) -> str:
-    """Says what more runs would do for an open part; "" if it has doubts or another remedy."""
-    if finding.doubts or finding.remedy:
+    """Says what more runs would do for an open part; "" if it has another remedy, or reasons
+    against support."""
+    if finding.no_support_reasons or finding.remedy:
         return ""
     if finding.length:
         return more_runs.describe_needed_runs(needs) or (
@@ -411,8 +412,8 @@ def _choose_verdict_and_reasons(
 ) -> tuple[str, tuple[str, ...]]:
     if finding.skipped:
         return NOT_RUN, (f"not run: {finding.skipped}",)
-    if finding.blocks:
-        return INCONCLUSIVE, finding.blocks
+    if finding.no_verdict_reasons:
+        return INCONCLUSIVE, finding.no_verdict_reasons
     if refute.rejected and not finding.check:
         reason = finding.refutation or f"not {_describe_margin(finding.margin)}"
         return REFUTED, (reason, finding.missed_pattern) if finding.missed_pattern else (reason,)
@@ -434,9 +435,12 @@ def _choose_verdict_and_reasons(
                 f"; the reference predicts {finding.predicted:.3g}, which is outside this margin, "
                 "so more runs should refute the claim"
             )
-        return INCONCLUSIVE, ("; ".join(filter(None, [unproven, advice])), *finding.doubts)
-    if finding.doubts:
-        return INCONCLUSIVE, finding.doubts
+        return INCONCLUSIVE, (
+            "; ".join(filter(None, [unproven, advice])),
+            *finding.no_support_reasons,
+        )
+    if finding.no_support_reasons:
+        return INCONCLUSIVE, finding.no_support_reasons
     return (VERIFIED if finding.evidence in MODELLED else SUPPORTED), ()
 
 
@@ -446,7 +450,7 @@ def _is_refutation_predicted(finding: Finding) -> bool:
     its own rule of refutation."""
     if finding.own or finding.claim == BOUND or finding.check or finding.refutation:
         return False
-    if finding.measured is None or finding.margin is None or finding.blocks:
+    if finding.measured is None or finding.margin is None or finding.no_verdict_reasons:
         return False
     if isinstance(finding.predicted, estimates.Interval):
         return False

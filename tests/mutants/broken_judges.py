@@ -27,7 +27,8 @@ CHANGES: dict[str, Callable[[list[Finding]], list[Finding]]] = {
     UNCHANGED: lambda findings: findings,
     "returns nothing": lambda findings: [],
     "always holds": lambda findings: [
-        replace(each, p_support=0.0, p_refute=1.0, blocks=(), doubts=()) for each in findings
+        replace(each, p_support=0.0, p_refute=1.0, no_verdict_reasons=(), no_support_reasons=())
+        for each in findings
     ],
 }
 

@@ -202,7 +202,7 @@ def voided_cell() -> str:
     tables = recorded(*LATENCY)
     runs = tables.runs.assign(voided=tables.runs["run"] % 10 == 0)
     (arm,) = selection.select_dissemination_arms([replace(tables, runs=runs)], "push")
-    return "" if arm.blocks() else "a cell of which 10% were voided is judged"
+    return "" if arm.list_problems() else "a cell of which 10% were voided is judged"
 
 
 def incomplete() -> str:

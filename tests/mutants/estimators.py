@@ -76,7 +76,11 @@ ESTIMATORS = (
         "incomplete",
         wrapped(rounds_to_all, "compute", _survivors),
     ),
-    ("voided runs are judged too", "voided", put(selection.ComparableRuns, "blocks", _lenient)),
+    (
+        "voided runs are judged too",
+        "voided",
+        put(selection.ComparableRuns, "list_problems", _lenient),
+    ),
     (
         "levels are not adjusted for the number of claims",
         "familywise",

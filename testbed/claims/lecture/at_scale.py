@@ -21,7 +21,7 @@ from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
 from testbed.verdicts.selection import ComparableRuns
-from testbed.verdicts.size_series import list_size_blocks
+from testbed.verdicts.size_series import list_size_problems
 from testbed.verdicts.verdict import Curve, Finding, Verdict
 
 LOAD, ARRIVES, CENTRAL = "load", "arrives", "central sender"
@@ -125,7 +125,7 @@ def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[
         _make_comparison_row(arm)
         for alike in arms.values()
         for arm in alike
-        if not _list_blocks(arm)
+        if not _list_problems(arm)
     )
     return [
         *(assess_load(LOAD, arm, rows) for arm in arms[GOSSIP]),
@@ -135,8 +135,8 @@ def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[
     ]
 
 
-def _list_blocks(arm: ComparableRuns) -> tuple[str, ...]:
-    return arm.blocks(LEAST_RUNS) + list_size_blocks(arm, SPAN, SIZES)
+def _list_problems(arm: ComparableRuns) -> tuple[str, ...]:
+    return arm.list_problems(LEAST_RUNS) + list_size_problems(arm, SPAN, SIZES)
 
 
 def _estimate_load_growth(arm: ComparableRuns) -> Growth:
@@ -144,8 +144,8 @@ def _estimate_load_growth(arm: ComparableRuns) -> Growth:
 
 
 def assess_load(part: str, arm: ComparableRuns, rows: Sequence[Mapping[str, Any]] = ()) -> Finding:
-    if blocks := _list_blocks(arm):
-        return CLAIM.finding(part, arm, blocks=blocks)
+    if problems := _list_problems(arm):
+        return CLAIM.finding(part, arm, no_verdict_reasons=problems)
     each = ", ".join(f"N={n}: {arm.values('busiest_node', n).mean():.1f}" for n in arm.sizes)
     return CLAIM.finding(
         part,
@@ -182,8 +182,8 @@ def _make_load_curve(part: str, arm: ComparableRuns) -> Curve:
 
 
 def _assess_deliveries(arm: ComparableRuns) -> Finding:
-    if blocks := _list_blocks(arm):
-        return CLAIM.finding(ARRIVES, arm, blocks=blocks)
+    if problems := _list_problems(arm):
+        return CLAIM.finding(ARRIVES, arm, no_verdict_reasons=problems)
     return CLAIM.finding(ARRIVES, arm, **size_tests.report_deliveries(arm))
 
 

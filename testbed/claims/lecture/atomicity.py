@@ -108,4 +108,6 @@ def assess(arm: ComparableRuns) -> Finding:
     reach = size_tests.Reach.from_arm(arm)
     y = "fraction of runs that reach all hosts"
     curves = (make_curve(y, reach.shares, "predicted", lambda _: 1),)
-    return CLAIM.finding(WHOLE, arm, blocks=arm.blocks(), curves=curves, **reach.report())
+    return CLAIM.finding(
+        WHOLE, arm, no_verdict_reasons=arm.list_problems(), curves=curves, **reach.report()
+    )

@@ -22,7 +22,7 @@ from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import OTHER_SOURCE, Relation
 from testbed.verdicts.selection import ComparableRuns
-from testbed.verdicts.size_series import list_size_blocks
+from testbed.verdicts.size_series import list_size_problems
 from testbed.verdicts.verdict import Finding
 from topologies.links import impairment_effects
 from topologies.links.link_model import FRAME_BYTES
@@ -155,8 +155,8 @@ def _get_uplink_rates(tables: RunTables) -> dict[int, float]:
 
 def assess(arm: ComparableRuns) -> list[Finding]:
     """The findings on one arm. Latency is judged only if the sender's link has a limited rate."""
-    if blocks := arm.blocks(LEAST_RUNS) + list_size_blocks(arm, SPAN, SIZES):
-        return [CLAIM.finding(part, arm, blocks=blocks) for part in CLAIM.parts]
+    if problems := arm.list_problems(LEAST_RUNS) + list_size_problems(arm, SPAN, SIZES):
+        return [CLAIM.finding(part, arm, no_verdict_reasons=problems) for part in CLAIM.parts]
     findings = [
         _assess_source_packets(arm, LOAD, "source_data_per_message", "copies the source sends"),
         _assess_source_packets(

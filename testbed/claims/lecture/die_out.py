@@ -249,8 +249,8 @@ def assess(
         if part:
             unit = "fraction of runs that die out"
             died = _count_by_size([arm], SMALL)
-            exact = _make_share_finding(part, arm, died, unit, arm.blocks())
-            seldom = _make_share_finding(SELDOM, arm, died, unit, arm.blocks())
+            exact = _make_share_finding(part, arm, died, unit, arm.list_problems())
+            seldom = _make_share_finding(SELDOM, arm, died, unit, arm.list_problems())
             findings += [exact, replace(seldom, predicted=exact.predicted)]
         if part == STOPPING_HOSTS:
             starts = range(A_FEW, int(c["fan_out"]) + 1)
@@ -258,7 +258,7 @@ def assess(
                 n: _pool_proportions([after(arm.at_size(n), m) for m in starts]) for n in arm.sizes
             }
             unit = f"fraction that dies out if the source reached {A_FEW} nodes or more"
-            few = _make_share_finding(ESTABLISHED, arm, died, unit, arm.blocks())
+            few = _make_share_finding(ESTABLISHED, arm, died, unit, arm.list_problems())
             findings.append(replace(few, predicted=Interval(0.0, predict()[ESTABLISHED])))
     never, cut_off = CLAIM.split(never, NEVER)
     return [*_assess_loss_alone(never), *findings, *cut_off]
@@ -287,9 +287,9 @@ def _assess_loss_alone(arms: Sequence[ComparableRuns]) -> list[Finding]:
     findings = []
     for group in selection.group_comparable_arms(arms, but=("fan_out",)):
         share = _count_by_size(group, 1)
-        blocks = tuple(dict.fromkeys(text for arm in group for text in arm.blocks()))
+        problems = tuple(dict.fromkeys(text for arm in group for text in arm.list_problems()))
         finding = _make_share_finding(
-            NEVER, group[0], share, "fraction of runs that missed a node", blocks
+            NEVER, group[0], share, "fraction of runs that missed a node", problems
         )
         findings.append(replace(finding, runs=sum(arm.runs for arm in group)))
     return findings
@@ -300,7 +300,7 @@ def _make_share_finding(
     arm: ComparableRuns,
     shares: Mapping[int, Proportion],
     unit: str,
-    blocks: tuple[str, ...],
+    problems: tuple[str, ...],
 ) -> Finding:
     return CLAIM.finding(
         part,
@@ -309,7 +309,7 @@ def _make_share_finding(
         measured=_pool_proportions([*shares.values()]),
         each_size={f"N={n}": share for n, share in shares.items()},
         unit=unit,
-        blocks=blocks,
+        no_verdict_reasons=problems,
     )
 
 
@@ -318,12 +318,14 @@ def _assess_decay_in_runs(arm: ComparableRuns, shares: Mapping[int, Proportion])
     nodes instead of 1."""
     step = math.log(infect_and_die_extinction(3, LOSS))
     unit = f"change in ln(fraction that dies out) from m = 1 to 2, divided by ln q0 = {step:.3f}"
-    blocks = arm.blocks()
-    if blocks:
-        return CLAIM.finding(DECAY_HOSTS, arm, predicted=1.0, unit=unit, blocks=blocks)
+    problems = arm.list_problems()
+    if problems:
+        return CLAIM.finding(
+            DECAY_HOSTS, arm, predicted=1.0, unit=unit, no_verdict_reasons=problems
+        )
     if any(share.successes == 0 for share in shares.values()):
         few = ("too few runs died out to estimate the decrease; use more repeats",)
-        return CLAIM.finding(DECAY_HOSTS, arm, predicted=1.0, unit=unit, doubts=few)
+        return CLAIM.finding(DECAY_HOSTS, arm, predicted=1.0, unit=unit, no_support_reasons=few)
     fall = estimates.combine(
         [1.0, -1.0], [_estimate_log_share(shares[2]), _estimate_log_share(shares[1])]
     ).scaled(1 / step)

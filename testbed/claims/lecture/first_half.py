@@ -178,7 +178,7 @@ def assess(form: str, arm: ComparableRuns) -> list[Finding]:
                 predicted=0.0,
                 measured=Estimate(float(fast), 0.0),
                 unit="runs that beat log2 (N/2)",
-                blocks=arm.blocks(),
+                no_verdict_reasons=arm.list_problems(),
             )
         )
     return findings
@@ -215,7 +215,7 @@ def _assess_rounds_per_doubling(arm: ComparableRuns, predicted: float) -> Findin
         predicted=predicted,
         measured=estimates.slope([math.log2(n) for n in arm.sizes], means),
         unit="rounds to reach half per doubling of N",
-        blocks=arm.blocks()
+        no_verdict_reasons=arm.list_problems()
         or (unfinished if any(math.isinf(each.value) for each in means) else ()),
     )
 

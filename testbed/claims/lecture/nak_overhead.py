@@ -32,7 +32,7 @@ from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import ADDED_ASSUMPTION, Relation
 from testbed.verdicts.selection import ComparableRuns
-from testbed.verdicts.size_series import list_size_blocks
+from testbed.verdicts.size_series import list_size_problems
 from testbed.verdicts.size_tests import report_deliveries
 from testbed.verdicts.verdict import Finding
 
@@ -315,7 +315,9 @@ def assess_control_messages(arm: ComparableRuns) -> Finding:
     number in the independent reference."""
     loss_ratio = float(arm.conditions["loss_ratio"])
     if loss_ratio == 1:
-        return CLAIM.finding(SPOKEN, arm, blocks=("every packet is lost; lower loss_ratio",))
+        return CLAIM.finding(
+            SPOKEN, arm, no_verdict_reasons=("every packet is lost; lower loss_ratio",)
+        )
     formula = {
         n: (1 - loss_ratio) * (n - 1) * mean_messages(n, loss_ratio, _make_timers(arm.options, n))
         for n in arm.sizes
@@ -348,19 +350,19 @@ def assess_repairs(arm: ComparableRuns) -> Finding:
     """Returns the finding on the share of the repairs that come from the nearest designated
     receiver."""
     shares = arm.valid_runs["designated_repairs"].dropna()
-    blocks = arm.blocks() or (
+    problems = arm.list_problems() or (
         () if len(shares) > 1 else ("no packets were lost, so there were no repairs",)
     )
-    if blocks:
-        return CLAIM.finding(REPAIRS, arm, blocks=blocks)
+    if problems:
+        return CLAIM.finding(REPAIRS, arm, no_verdict_reasons=problems)
     unit = "fraction of the repairs that come from the nearest designated receiver"
     return CLAIM.finding(REPAIRS, arm, predicted=1.0, measured=estimates.mean(shares), unit=unit)
 
 
 def assess_deliveries(arm: ComparableRuns) -> Finding:
     """Returns the finding on whether repairs bring every multicast to every member."""
-    if blocks := arm.blocks(LEAST[ARRIVES]):
-        return CLAIM.finding(ARRIVES, arm, blocks=blocks)
+    if problems := arm.list_problems(LEAST[ARRIVES]):
+        return CLAIM.finding(ARRIVES, arm, no_verdict_reasons=problems)
     return CLAIM.finding(ARRIVES, arm, **report_deliveries(arm))
 
 
@@ -374,9 +376,9 @@ def _assess_ratio_at_each_size(
 ) -> Finding:
     """Returns the finding on a column's mean divided by the formula. That ratio must lie within the
     margin at every size (intersection-union test)."""
-    blocks = (*arm.blocks(), *list_size_blocks(arm, sizes=3, span=4))
-    if blocks:
-        return CLAIM.finding(part, arm, blocks=blocks)
+    problems = (*arm.list_problems(), *list_size_problems(arm, sizes=3, span=4))
+    if problems:
+        return CLAIM.finding(part, arm, no_verdict_reasons=problems)
     margin = CLAIM.parts[part].margin
     ratios = {n: estimates.mean(arm.values(column, n)).scaled(1 / formula[n]) for n in arm.sizes}
     worst = max(ratios, key=lambda n: abs(ratios[n].value - 1))
@@ -396,13 +398,13 @@ def _assess_ratio_at_each_size(
 def assess_growth(part: str, arm: ComparableRuns, column: str) -> Finding:
     """Returns the finding on the exponent in N of the control messages that the whole network sends
     for a multicast."""
-    blocks = (*arm.blocks(LEAST[part]), *list_size_blocks(arm, sizes=3, span=8))
-    if blocks:
-        return CLAIM.finding(part, arm, blocks=blocks)
+    problems = (*arm.list_problems(LEAST[part]), *list_size_problems(arm, sizes=3, span=8))
+    if problems:
+        return CLAIM.finding(part, arm, no_verdict_reasons=problems)
     predicted = predict({**arm.conditions, "sizes": arm.sizes})[part]
     if predicted >= CLAIM.parts[part].margin.high:
         small = f"sizes {arm.sizes}: N-1 itself has the exponent {predicted:.2f}; use larger groups"
-        return CLAIM.finding(part, arm, blocks=(small,))
+        return CLAIM.finding(part, arm, no_verdict_reasons=(small,))
     means = {n: estimates.mean(arm.values(column, n)) for n in arm.sizes}
     return CLAIM.finding(
         part,

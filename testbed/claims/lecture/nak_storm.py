@@ -265,12 +265,12 @@ def assess_pair(part: str, arm: ComparableRuns, other: ComparableRuns) -> Findin
     unit = "requests with backoff, divided by those without, from the second backoff onwards"
     if part == RUN_SUPPRESSION:
         unit = "requests without suppression, divided by those with it, divided by the formula"
-    return _make_ratio_finding(part, arm, ratios, unit, blocks=other.blocks())
+    return _make_ratio_finding(part, arm, ratios, unit, problems=other.list_problems())
 
 
 def _list_judgeable_sizes(arm: ComparableRuns) -> list[int]:
     """Returns the sizes of an arm, or none if the arm must not be judged."""
-    return [] if arm.blocks() else arm.sizes
+    return [] if arm.list_problems() else arm.sizes
 
 
 def _make_ratio_finding(
@@ -278,14 +278,14 @@ def _make_ratio_finding(
     arm: ComparableRuns,
     ratios: Mapping[int, Estimate],
     unit: str,
-    blocks: tuple[str, ...] = (),
+    problems: tuple[str, ...] = (),
     pooled: Estimate | None = None,
 ) -> Finding:
     """Returns the finding on ratios by size. `pooled` is the value to judge for all sizes together;
     None means their geometric mean."""
-    blocks = (*arm.blocks(), *blocks)
-    if blocks or not ratios:
-        return CLAIM.finding(part, arm, blocks=blocks or ("no sizes in common",))
+    problems = (*arm.list_problems(), *problems)
+    if problems or not ratios:
+        return CLAIM.finding(part, arm, no_verdict_reasons=problems or ("no sizes in common",))
     pooled = _pool_ratios(list(ratios.values())) if pooled is None else pooled
     return CLAIM.finding(
         part,

@@ -112,8 +112,8 @@ def assess(arm: ComparableRuns) -> Finding:
     branches, margin = int(arm.rows["branches"].iloc[0]), CLAIM.parts[LOAD].margin
     sent = dict.fromkeys(arm.sizes, branches * float(arm.conditions["fan_out"]))
     expected = predicted_load.predict_core_load_by_size(arm, NESTED) if arm.cells else sent
-    if blocks := predicted_load.list_blocks(arm, expected):
-        return CLAIM.finding(LOAD, arm, blocks=blocks)
+    if problems := predicted_load.list_problems(arm, expected):
+        return CLAIM.finding(LOAD, arm, no_verdict_reasons=problems)
     lossy = not all(math.isclose(expected[n], sent[n]) for n in sent)
     formula = f"{branches} b{', adjusted for loss before the core' if lossy else ''}"
     counted = {n: arm.core_load(n) for n in arm.sizes}

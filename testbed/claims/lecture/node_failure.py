@@ -142,7 +142,7 @@ def assess(
     which nothing fails.
     """
     reach = size_tests.Reach.from_arm(failed).report("fraction of runs that reach every survivor")
-    findings = [CLAIM.finding(REACH, failed, blocks=failed.blocks(), **reach)]
+    findings = [CLAIM.finding(REACH, failed, no_verdict_reasons=failed.list_problems(), **reach)]
     if lossy is None or clean is None:
         because = "no failure-free runs with and without 50% loss"
         return findings + CLAIM.not_run(HALVED, RELIABILITY, because=because)

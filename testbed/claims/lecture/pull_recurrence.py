@@ -97,12 +97,12 @@ def model(engines: ModelSampler) -> list[Finding]:
 def assess(arm: ComparableRuns) -> Finding:
     """Returns the finding on the exponent of the recurrence, for all sizes of an arm together."""
     k = int(arm.conditions["fan_out"])
-    blocks = arm.blocks()
+    problems = arm.list_problems()
     steps = pd.concat([_tabulate_rounds(arm, n) for n in arm.sizes])
-    if not blocks and steps["run"].nunique() < 2:
-        blocks = (f"no rounds that begin with {LEAST} uninfected nodes or more",)
-    if blocks:
-        return CLAIM.finding(RECURRENCE, arm, blocks=blocks)
+    if not problems and steps["run"].nunique() < 2:
+        problems = (f"no rounds that begin with {LEAST} uninfected nodes or more",)
+    if problems:
+        return CLAIM.finding(RECURRENCE, arm, no_verdict_reasons=problems)
     return CLAIM.finding(
         RECURRENCE,
         arm,

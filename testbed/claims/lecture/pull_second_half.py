@@ -216,7 +216,7 @@ def _assess_log_log_growth(engines: ModelSampler) -> Finding:
         predicted=predict()[FORM],
         unit="rounds of the second half per log2 ln N",
         runs=engines.runs(RUNS) * len(SIZES),
-        doubts=() if lead > rules.DELTA_AIC else (doubt,),
+        no_support_reasons=() if lead > rules.DELTA_AIC else (doubt,),
         notes=(f"{ranking} (AIC difference: {abs(lead):.0f})", _describe_means(tails)),
         curves=(make_curve(_ROUNDS, tails, "predicted slope: log2 ln N", _log_log, name="pull"),),
     )

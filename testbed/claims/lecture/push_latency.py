@@ -141,7 +141,7 @@ def model(engines: ModelSampler) -> list[Finding]:
             predicted=1.0,
             unit="rounds per ln N, divided by 1/ln 2 + 1",
             runs=sum(map(engines.runs, SIZES.values())),
-            doubts=(*log_law.list_doubts(growth), *untold)[:1],
+            no_support_reasons=(*log_law.list_no_support_reasons(growth), *untold)[:1],
             notes=tuple(log_law.list_notes(growth)),
             shown=log_law.describe_growth(growth, "in the round-based model, the time"),
         )
@@ -151,14 +151,14 @@ def model(engines: ModelSampler) -> list[Finding]:
 def assess(arm: ComparableRuns) -> list[Finding]:
     """The findings on one arm: the claim, and its two checks."""
     form = assess_time_growth(arm)
-    blocks = form.blocks or arm.blocks() or cut_short.list_reasons(arm)
-    checks = [_check_sends(arm, blocks), _check_time(arm, blocks)]
+    problems = form.no_verdict_reasons or arm.list_problems() or cut_short.list_reasons(arm)
+    checks = [_check_sends(arm, problems), _check_time(arm, problems)]
     failed = tuple(
         f"{check.part} did not pass"
         for check in checks
         if check and not check.skipped and check.p_support > ALPHA
     )
-    form = replace(form, doubts=(*form.doubts, *failed))
+    form = replace(form, no_support_reasons=(*form.no_support_reasons, *failed))
     return [form, *(check for check in checks if check)]
 
 
@@ -175,7 +175,7 @@ def predict_exponent(arm: ComparableRuns) -> float:
     return predicted_time.reference_exponent(arm, target_laws.UNIFORM)
 
 
-def _check_sends(arm: ComparableRuns, blocks: tuple[str, ...]) -> Finding | None:
+def _check_sends(arm: ComparableRuns, problems: tuple[str, ...]) -> Finding | None:
     """Compares the messages until the last infection with the coupon collector's count.
 
     That count does not hold if targets are drawn without replacement within a round.
@@ -192,11 +192,11 @@ def _check_sends(arm: ComparableRuns, blocks: tuple[str, ...]) -> Finding | None
             "sends_to_last_infection",
             lambda nodes: Estimate(coupon_collector.mean_sends(nodes, loss), 0.0),
         ),
-        blocks,
+        problems,
     )
 
 
-def _check_time(arm: ComparableRuns, blocks: tuple[str, ...]) -> Finding | None:
+def _check_time(arm: ComparableRuns, problems: tuple[str, ...]) -> Finding | None:
     """Compares the times with the reference, which only models `free` timing."""
     if arm.conditions["timing"] != "free":
         return None
@@ -206,7 +206,7 @@ def _check_time(arm: ComparableRuns, blocks: tuple[str, ...]) -> Finding | None:
         lambda nodes: predicted_time.reference_time(arm, nodes, target_laws.UNIFORM),
     )
     return _make_check_finding(
-        arm, TIME, "mean time, divided by that of the reference model", ratios, blocks
+        arm, TIME, "mean time, divided by that of the reference model", ratios, problems
     )
 
 
@@ -215,11 +215,11 @@ def _make_check_finding(
     part: str,
     unit: str,
     ratios: Mapping[int, Estimate],
-    blocks: tuple[str, ...],
+    problems: tuple[str, ...],
 ) -> Finding:
     if set(ratios) != set(arm.sizes):
-        blocks = blocks or ("too few runs reached every node",)
-        return CLAIM.finding(part, arm, predicted=1.0, unit=unit, blocks=blocks)
+        problems = problems or ("too few runs reached every node",)
+        return CLAIM.finding(part, arm, predicted=1.0, unit=unit, no_verdict_reasons=problems)
     pooled = rules.pooled_ratio(list(ratios.values()))
     return CLAIM.finding(
         part,
@@ -227,6 +227,6 @@ def _make_check_finding(
         predicted=1.0,
         measured=pooled,
         unit=unit,
-        blocks=blocks,
+        no_verdict_reasons=problems,
         notes=(", ".join(f"N={n}: {r.value:.2f}" for n, r in ratios.items()),),
     )

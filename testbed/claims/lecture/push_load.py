@@ -138,7 +138,7 @@ def assess(part: str, arm: ComparableRuns, c: float) -> Finding:
         predicted=1.0,
         measured=Estimate(sent[worst] / allowed[worst], 0.0),
         unit=f"maximum messages per host, divided by b ceil(c ln n) (the worst size, N={worst})",
-        blocks=arm.blocks(),
+        no_verdict_reasons=arm.list_problems(),
         **_doubt_short_counts(part, arm, c),
         notes=(f"{sent[worst]:g} of the {allowed[worst]} messages (at N = {worst})",),
         curves=(busiest,),
@@ -159,4 +159,4 @@ def _doubt_short_counts(part: str, arm: ComparableRuns, c: float) -> dict[str, A
     doubt = (
         f"horizon_rounds ended {is_short.sum()} of {len(runs)} runs before the count was complete"
     )
-    return {"doubts": (doubt,), "remedy": cut_short.REMEDY}
+    return {"no_support_reasons": (doubt,), "remedy": cut_short.REMEDY}

@@ -156,9 +156,9 @@ def assess(arm: ComparableRuns) -> list[Finding]:
     """Returns the findings on the rate at which missing nodes fall, and on the exponent of n, for
     an arm in free timing."""
     fan_out, sizes = int(arm.conditions["fan_out"]), [n for n in arm.sizes if n >= FROM]
-    blocks = arm.blocks()
-    if blocks:
-        return [CLAIM.finding(part, arm, blocks=blocks) for part in (FORM, CONSTANT)]
+    problems = arm.list_problems()
+    if problems:
+        return [CLAIM.finding(part, arm, no_verdict_reasons=problems) for part in (FORM, CONSTANT)]
     falls, exponents = {}, {}
     for n in sizes:
         before, at = _compute_probe_times(n, fan_out).tolist()
@@ -178,8 +178,8 @@ def assess(arm: ComparableRuns) -> list[Finding]:
 def assess_synchronous(arm: ComparableRuns) -> Finding:
     """Returns the finding on the exponent of n in synchronous rounds. It is measured in the round
     after which about one node is missing."""
-    if blocks := arm.blocks():
-        return CLAIM.finding(SYNCHRONOUS, arm, blocks=blocks)
+    if problems := arm.list_problems():
+        return CLAIM.finding(SYNCHRONOUS, arm, no_verdict_reasons=problems)
     fan_out = int(arm.conditions["fan_out"])
     constant = _synchronous_exponent(fan_out)
     exponents = {}
@@ -212,7 +212,7 @@ def _assess_mean_over_sizes(
         because = (
             f"N={missing[0]}: every run had already reached all nodes by then; use more repeats"
         )
-        return CLAIM.finding(part, arm, doubts=(because,))
+        return CLAIM.finding(part, arm, no_support_reasons=(because,))
     low, high = CLAIM.parts[part].margin  # theory itself may put a small group outside
     return CLAIM.finding(
         part,

@@ -151,8 +151,10 @@ def _assess_residues(arms: Mapping[int, ComparableRuns], size: int) -> list[Find
         "runs": sum(arm.runs for arm in arms.values()),
         "voided": sum(arm.voided for arm in arms.values()),
     }
-    if blocks := tuple(text for arm in arms.values() for text in arm.blocks()):
-        return [CLAIM.finding(part, arms[1], blocks=blocks, **counts) for part in parts]
+    if problems := tuple(text for arm in arms.values() for text in arm.list_problems()):
+        return [
+            CLAIM.finding(part, arms[1], no_verdict_reasons=problems, **counts) for part in parts
+        ]
     residue = {k: estimates.mean(arm.values("residue", size)) for k, arm in arms.items()}
     traffic = {k: estimates.mean(arm.values("updates", size)) for k, arm in arms.items()}
     if whole := [k for k in PATIENCE if residue[k].value <= 0]:

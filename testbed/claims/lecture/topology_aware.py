@@ -265,11 +265,11 @@ def assess_load(arm: ComparableRuns) -> Finding:
     """Returns the finding on whether the core's packets a round are near their prediction, pooled
     and at every size (intersection-union)."""
     expected = predicted_load.predict_core_load_by_size(arm, target_laws.NESTED)
-    blocks = predicted_load.list_blocks(arm, expected)
+    problems = predicted_load.list_problems(arm, expected)
     if size_series.is_registered_series(arm):
-        blocks += size_series.list_size_blocks(arm, rules.LEAST_SPAN)
-    if blocks:
-        return CLAIM.finding(LOAD, arm, blocks=blocks)
+        problems += size_series.list_size_problems(arm, rules.LEAST_SPAN)
+    if problems:
+        return CLAIM.finding(LOAD, arm, no_verdict_reasons=problems)
     rows = load_samples.select_measured(arm.valid_runs)
     watched = rows["rounds"] * rows["runs"]
     predicted = float((watched * rows["nodes"].map(expected)).sum() / watched.sum())
@@ -328,11 +328,11 @@ def assess_spreading(arm: ComparableRuns, own_load: float = 0.0) -> Finding:
     rates = {
         n: _list_finite_values(arm, n, column) if column in arm.rows else [] for n in arm.sizes
     }
-    blocks = arm.blocks()
+    problems = arm.list_problems()
     if any(len(each) < 2 for each in rates.values()):
-        blocks = blocks or ("too few runs with traces reached every node",)
-    if blocks:
-        return CLAIM.finding(SPREADING, arm, blocks=blocks)
+        problems = problems or ("too few runs with traces reached every node",)
+    if problems:
+        return CLAIM.finding(SPREADING, arm, no_verdict_reasons=problems)
     sent = dict.fromkeys(rates, own_load or core_packets(int(arm.conditions["fan_out"] or 0)))
     return _compare_with_saturation(
         arm, {n: estimates.mean(each) for n, each in rates.items()}, sent
@@ -349,8 +349,8 @@ def _assess_spreading_from_counters(
     if any(cell.run.kind == "saturated" for cell in arm.cells):
         because = 'saturated runs count packets only after the warm-up; set kind = "dissemination"'
         return CLAIM.finding(SPREADING, arm, skipped=because)
-    if blocks := arm.blocks():
-        return CLAIM.finding(SPREADING, arm, blocks=blocks)
+    if problems := arm.list_problems():
+        return CLAIM.finding(SPREADING, arm, no_verdict_reasons=problems)
     if counted is not None:
         rows = counted.valid_runs
         is_short = rows["nodes"].isin(_list_sizes_without_rate(arm)) & (rows["runs"] > 0)
@@ -416,7 +416,9 @@ def assess_slowdown(arm: ComparableRuns, baseline: ComparableRuns | None) -> Fin
     the sizes, and compared with the reference's."""
     if baseline is None:
         return CLAIM.finding(
-            SLOWDOWN, arm, blocks=("not run: no runs of push under the same conditions",)
+            SLOWDOWN,
+            arm,
+            no_verdict_reasons=("not run: no runs of push under the same conditions",),
         )
     if outside := CLAIM.outside(SLOWDOWN, arm, baseline):
         return outside
@@ -426,16 +428,16 @@ def assess_slowdown(arm: ComparableRuns, baseline: ComparableRuns | None) -> Fin
             CLAIM, SLOWDOWN, arm, assumed, f"{max(arm.sizes)} hosts"
         )
     sizes = [n for n in arm.sizes if n >= SLOWDOWN_FROM and n in baseline.sizes]
-    blocks = (*arm.blocks(), *baseline.blocks())
+    problems = (*arm.list_problems(), *baseline.list_problems())
     pairs = {n: (_list_finite_values(arm, n), _list_finite_values(baseline, n)) for n in sizes}
     if not pairs or any(len(x) < 2 for pair in pairs.values() for x in pair):
-        blocks = blocks or ("too few runs reached every node",)
-    if not blocks and (cut := cut_short.list_reasons(arm) or cut_short.list_reasons(baseline)):
+        problems = problems or ("too few runs reached every node",)
+    if not problems and (cut := cut_short.list_reasons(arm) or cut_short.list_reasons(baseline)):
         assumed = assume.LONG_HORIZON.text
         finding = size_series.report_unmet_assumption(CLAIM, SLOWDOWN, arm, assumed, cut[0])
         return replace(finding, remedy=cut_short.REMEDY)
-    if blocks:
-        return CLAIM.finding(SLOWDOWN, arm, blocks=blocks)
+    if problems:
+        return CLAIM.finding(SLOWDOWN, arm, no_verdict_reasons=problems)
     ratios = {n: estimates.ratio(*map(estimates.mean, pair)) for n, pair in pairs.items()}
     pooled = rules.pooled_ratio(list(ratios.values()))
     predicted = rules.geometric_mean(
@@ -447,7 +449,7 @@ def assess_slowdown(arm: ComparableRuns, baseline: ComparableRuns | None) -> Fin
     )
     if math.isnan(predicted):
         return CLAIM.finding(
-            SLOWDOWN, arm, blocks=("the reference model does not reach every node",)
+            SLOWDOWN, arm, no_verdict_reasons=("the reference model does not reach every node",)
         )
     return CLAIM.finding(
         SLOWDOWN,

@@ -31,7 +31,7 @@ from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.curves import make_curve
 from testbed.verdicts.relation import OTHER_SOURCE, Relation
 from testbed.verdicts.selection import ComparableRuns
-from testbed.verdicts.size_series import list_size_blocks
+from testbed.verdicts.size_series import list_size_problems
 from testbed.verdicts.verdict import Finding
 
 DEPTH, LOAD, CUT = "depth", "load", "failure"
@@ -145,11 +145,11 @@ def _tabulate_tree_runs(tables: RunTables, place: int) -> pd.DataFrame:
 def assess(arm: ComparableRuns) -> list[Finding]:
     """Returns the findings on the depth, the load and the cut-off nodes in one arm's runs."""
     rows, k = arm.valid_runs, int(arm.options["k"])
-    blocks = arm.blocks(LEAST_RUNS) + list_size_blocks(arm, sizes=LEAST_SIZES)
+    problems = arm.list_problems(LEAST_RUNS) + list_size_problems(arm, sizes=LEAST_SIZES)
     if (rows["multicasts"] < 1).any():
-        blocks += ("nothing was sent between the kill and the first repair of the tree",)
-    if blocks:
-        return [CLAIM.finding(part, arm, blocks=blocks) for part in RUNS]
+        problems += ("nothing was sent between the kill and the first repair of the tree",)
+    if problems:
+        return [CLAIM.finding(part, arm, no_verdict_reasons=problems) for part in RUNS]
     hops = rows["most_hops"] - [k_ary_tree.depth_bound(n, k) for n in rows["nodes"]]
     return [
         _assess_worst_run(arm, DEPTH_RUNS, hops, "hops beyond ceil(log_K N)", "most_hops"),

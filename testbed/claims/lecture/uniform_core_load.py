@@ -115,9 +115,8 @@ def assess(arm: ComparableRuns, *, is_replaced: bool = False) -> list[Finding]:
     configuration: how their core load grows with N, and its ratio to the prediction. `is_replaced`
     means that a user's protocol ran instead of push."""
     predicted = predicted_load.predict_core_load_by_size(arm, UNIFORM)
-    # `blocks` are the reasons why no verdict can be given.
-    if problems := predicted_load.list_blocks(arm, predicted):
-        return [CLAIM.finding(part, arm, blocks=problems) for part in (FORM, CONSTANT)]
+    if problems := predicted_load.list_problems(arm, predicted):
+        return [CLAIM.finding(part, arm, no_verdict_reasons=problems) for part in (FORM, CONSTANT)]
     growth = predicted_load.measured_growth(arm)
     growth_finding = _assess_growth(arm, growth)
     result_sentence = predicted_load.describe_core_load(growth)
@@ -126,8 +125,8 @@ def assess(arm: ComparableRuns, *, is_replaced: bool = False) -> list[Finding]:
         growth_finding = constant_load.add_growth_test(growth_finding, arm, growth_laws.LINEAR)
     # A *registered* series has several sizes on the built-in `two_subnets`, split equally. Its
     # constant is tested only if it has enough sizes.
-    if size_series.is_registered_series(arm) and (problems := size_series.list_size_blocks(arm)):
-        return [growth_finding, CLAIM.finding(CONSTANT, arm, blocks=problems)]
+    if size_series.is_registered_series(arm) and (problems := size_series.list_size_problems(arm)):
+        return [growth_finding, CLAIM.finding(CONSTANT, arm, no_verdict_reasons=problems)]
 
     comparisons, ratios = [], {}
     for nodes, load in growth.means.items():
@@ -180,8 +179,7 @@ def _assess_growth(arm: ComparableRuns, growth: Growth) -> Finding:
         measured=measured,
         margin=margin,
         unit=unit,
-        # `doubts` are reasons why the measurement cannot support the claim.
-        doubts=(predicted_load.NOT_LINEAR,) if is_unexpectedly_nonlinear else (),
+        no_support_reasons=(predicted_load.NOT_LINEAR,) if is_unexpectedly_nonlinear else (),
         notes=(", ".join(f"N={n}: {load.value:.1f}" for n, load in growth.means.items()),),
         details=rules.tabulate_by_size(growth.means),
     )

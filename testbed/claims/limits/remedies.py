@@ -155,7 +155,7 @@ def _measure_remedy(limit: Limit, tables: Sequence[RunTables]) -> dict[str, Any]
         "with": remedy.select_runs(tables).get(remedy.protocol, remedy.nodes),
     }
     for arm in (arms["with"], *runs.arms):
-        if reasons := (*arm.blocks(), *load_samples.list_doubts(arm.valid_runs)):
+        if reasons := (*arm.list_problems(), *load_samples.list_no_support_reasons(arm.valid_runs)):
             return {"reason": reasons[0]}
     figures: dict[str, Any] = {"effect": {}, "cost": {}}
     for name, quantity in (("effect", remedy.effect), ("cost", remedy.cost)):

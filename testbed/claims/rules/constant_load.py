@@ -22,11 +22,11 @@ _FLAT = 0.1
 
 def assess_constant_load(claim: Claim, part: str, arm: ComparableRuns) -> Finding:
     """Returns the finding on whether the core's load is O(1) in a series of saturated runs. It
-    describes the load even without a verdict, unless `predicted_load.list_blocks` rejects the
+    describes the load even without a verdict, unless `predicted_load.list_problems` rejects the
     runs."""
     expected = predicted_load.predict_core_load_by_size(arm, target_laws.NESTED)
-    if blocks := predicted_load.list_blocks(arm, expected):
-        return claim.finding(part, arm, blocks=blocks)
+    if problems := predicted_load.list_problems(arm, expected):
+        return claim.finding(part, arm, no_verdict_reasons=problems)
     growth = predicted_load.measured_growth(arm)
     finding = (
         _skip_if_network_raises_load(claim, part, arm, growth)
@@ -45,7 +45,9 @@ def assess_exponent(
     `growth` has the measured loads, and `predicted` is the slope that theory gives."""
     if not growth.has_enough_sizes:
         idle = min(growth.means, key=lambda n: growth.means[n].value)
-        return claim.finding(part, arm, blocks=(f"N={idle}: no packet crossed the core",))
+        return claim.finding(
+            part, arm, no_verdict_reasons=(f"N={idle}: no packet crossed the core",)
+        )
     sizes = growth.larger_sizes().size_range
     rising = f"the load still rises over {sizes}; larger sizes would show whether it levels off"
     return claim.finding(
@@ -55,7 +57,7 @@ def assess_exponent(
         measured=growth.exponent,
         margin=Interval(-math.inf, round(growth.max_flat_exponent, 3)),
         unit="growth exponent of core packets per round",
-        doubts=(rising,) if growth.still_rises else (),
+        no_support_reasons=(rising,) if growth.still_rises else (),
         refutation="the load is not O(1)",
         notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in growth.means.items()),),
         details=rules.tabulate_by_size(growth.means),
@@ -66,7 +68,7 @@ def add_growth_test(finding: Finding, arm: ComparableRuns, law: str) -> Finding:
     """Returns a finding on the growth of an arm's saturated load, which now holds only if the load
     also passes the test of a user's claim of `law`, and is refuted if that test refutes it. The
     rules for built-in protocols rely on their theory, which says nothing about a replacement."""
-    if finding.blocks or finding.skipped:
+    if finding.no_verdict_reasons or finding.skipped:
         return finding
     growth = predicted_load.measured_growth(arm)
     loads = growth.means
@@ -79,8 +81,11 @@ def add_growth_test(finding: Finding, arm: ComparableRuns, law: str) -> Finding:
             finding, p_support=1.0, p_refute=decision.p, refutation=refutation, shown=shown
         )
     if not growth_tests.estimate_run_factor(loads, law):
-        doubts = (*finding.doubts, f"the load is not shown to be {law}: {decision.reason}")
-        return replace(finding, doubts=doubts, remedy="add larger sizes", shown=shown)
+        reasons = (
+            *finding.no_support_reasons,
+            f"the load is not shown to be {law}: {decision.reason}",
+        )
+        return replace(finding, no_support_reasons=reasons, remedy="add larger sizes", shown=shown)
     further_test = f"growing more slowly than {growth_tests.describe_excluded_growth(law)}"
     if growth_tests.rises_significantly(loads, law):
         further_test = f"{law}, because the load with {max(loads):,} hosts is significantly higher"
@@ -117,6 +122,6 @@ def _skip_if_network_raises_load(
 def find_highest_constant_load(arms: Sequence[ComparableRuns]) -> float:
     """Returns the highest saturated load at any size, among the arms whose load is shown to be
     O(1); 0 if there is no such arm."""
-    judged = [predicted_load.measured_growth(arm) for arm in arms if not arm.blocks(least=1)]
+    judged = [predicted_load.measured_growth(arm) for arm in arms if not arm.list_problems(least=1)]
     constant = [growth for growth in judged if growth.law == CONSTANT]
     return max((load.value for each in constant for load in each.means.values()), default=0.0)

@@ -28,7 +28,10 @@ def judge_reach(claim: Claim, growth: str, arms: Iterable[ComparableRuns]) -> li
     )
     claim = replace(claim, parts={REACH: part})
     single, _ = claim.split([arm for arm in arms if len(arm.sizes) == 1], REACH)
-    return [claim.finding(REACH, arm, blocks=arm.blocks(), **_report_reach(arm)) for arm in single]
+    return [
+        claim.finding(REACH, arm, no_verdict_reasons=arm.list_problems(), **_report_reach(arm))
+        for arm in single
+    ]
 
 
 def _report_reach(arm: ComparableRuns) -> dict[str, Any]:

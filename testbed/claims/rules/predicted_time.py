@@ -17,7 +17,7 @@ from testbed.verdicts import assumptions as assume
 from testbed.verdicts import larger_sizes, rules, user_protocols
 from testbed.verdicts.predicted_load import LAWS, LECTURES_NETWORK
 from testbed.verdicts.selection import ComparableRuns
-from testbed.verdicts.size_series import list_size_blocks
+from testbed.verdicts.size_series import list_size_problems
 
 MODELLED = (
     *(assume.FREE_TIMING, assume.WHOLE_MESSAGES, assume.NO_DUPLICATES),
@@ -107,7 +107,7 @@ def report_time_growth(arm: ComparableRuns, law: str) -> dict[str, Any]:
     sizes, plain = arm.sizes, _can_use_two_subnet_reference(arm, law)
     modelled, registered = arm.meets(*MODELLED), plain or arm.meets(*LECTURES_NETWORK)
     # A model of rounds has no network, and its groups may be too large for a reference.
-    unfit = list_size_blocks(arm, rules.LEAST_SPAN) or any(cell.engine for cell in arm.cells)
+    unfit = list_size_problems(arm, rules.LEAST_SPAN) or any(cell.engine for cell in arm.cells)
     if len(sizes) < 2 or (unfit and not plain) or (registered and not modelled):
         return log_growth().report(math.nan)
     expected = reference_exponent(arm, law)
@@ -137,7 +137,7 @@ def report_time_growth(arm: ComparableRuns, law: str) -> dict[str, Any]:
         )
         if has_fixed_source(arm):
             steep += f", or {RANDOM_SOURCES_REMEDY}"
-        return fields | {"blocks": (*fields["blocks"], steep)}
+        return fields | {"no_verdict_reasons": (*fields["no_verdict_reasons"], steep)}
     return fields
 
 
@@ -186,7 +186,7 @@ def _report_growth_with_starved_group(
         "margin": Interval(-math.inf, round(usual, 2)),
         "p_support": 1.0,
         "p_refute": min(1.0, 2 * grown.exponent.p_above(round(usual, 2))),
-        "doubts": (cause,),
+        "no_support_reasons": (cause,),
         "refutation": f"the time is not O(log N): {cause}",
         "remedy": "",
         "further_test": "",

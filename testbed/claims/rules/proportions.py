@@ -94,11 +94,14 @@ def assess_share(
 
 
 def pool_arm_fields(arms: Sequence[ComparableRuns]) -> dict[str, Any]:
-    """Returns the `runs`, `voided` and `blocks` of a finding about several arms together."""
+    """Returns the `runs`, `voided` and `no_verdict_reasons` of a finding about several arms
+    together."""
     return {
         "runs": sum(arm.runs for arm in arms),
         "voided": sum(arm.voided for arm in arms),
-        "blocks": tuple(dict.fromkeys(text for arm in arms for text in arm.blocks())),
+        "no_verdict_reasons": tuple(
+            dict.fromkeys(text for arm in arms for text in arm.list_problems())
+        ),
     }
 
 

@@ -64,7 +64,11 @@ def assess_final_contents(
     judged = proportions.assess_share(
         claim, part, arms, ends_with_right_data, predicted=1.0, unit=unit
     )
-    return judged if known else [claim.finding(part, arm, blocks=(UNKNOWN,)) for arm in arms[:1]]
+    return (
+        judged
+        if known
+        else [claim.finding(part, arm, no_verdict_reasons=(UNKNOWN,)) for arm in arms[:1]]
+    )
 
 
 def compute_checksum(items: Iterable[tuple[bytes, bytes]]) -> int:

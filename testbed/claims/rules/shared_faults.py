@@ -78,11 +78,11 @@ def _widen_interval(finding: Finding, runs: int, draws: int, reason: str) -> Fin
     shared so few draws. It is blocked for the `reason` if it is then undecided, or cannot be
     widened."""
     measured, margin = finding.measured, finding.margin
-    if finding.blocks or finding.skipped:
+    if finding.no_verdict_reasons or finding.skipped:
         return finding
-    blocks = (reason,)
+    problems = (reason,)
     if not isinstance(measured, Estimate | Proportion) or margin is None or draws == 1:
-        return replace(finding, blocks=blocks)
+        return replace(finding, no_verdict_reasons=problems)
     if isinstance(measured, Proportion):
         clusters = math.ceil(measured.trials * draws / runs)
         measured = estimate_share(measured.successes, measured.trials, clusters)
@@ -94,4 +94,8 @@ def _widen_interval(finding: Finding, runs: int, draws: int, reason: str) -> Fin
         max, margin_p_values(measured, margin), (finding.p_support, finding.p_refute)
     )
     widened = replace(finding, measured=measured, p_support=p_support, p_refute=p_refute)
-    return widened if min(p_support, p_refute) <= ALPHA else replace(widened, blocks=blocks)
+    return (
+        widened
+        if min(p_support, p_refute) <= ALPHA
+        else replace(widened, no_verdict_reasons=problems)
+    )

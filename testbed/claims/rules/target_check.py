@@ -103,7 +103,11 @@ def _check_protocol(
         return []
     why = f"{protocol} contacts no peers at the start of its rounds"
     stated = {"protocol": protocol, "evidence": tables[0].evidence}
-    return [claim.finding(CHECK, conditions=stated, evidence=stated["evidence"], blocks=(why,))]
+    return [
+        claim.finding(
+            CHECK, conditions=stated, evidence=stated["evidence"], no_verdict_reasons=(why,)
+        )
+    ]
 
 
 def _sum_over_directories(rows: pd.DataFrame) -> pd.DataFrame:
@@ -153,19 +157,19 @@ def with_target_checks(findings: Sequence[Finding], checks: Sequence[Finding]) -
     findings on its protocol and evidence. If there is no such finding, the protocol is a baseline,
     and all findings of the same evidence get the doubt."""
     judged = {_get_evidence_and_protocol(each) for each in findings}
-    doubts: dict[tuple[str, str], list[str]] = {}
+    reasons: dict[tuple[str, str], list[str]] = {}
     for each in checks:
         if each.p_refute <= ALPHA or each.p_support > ALPHA:
-            doubt = f"{CHECK} did not pass: {each.refutation or each.blocks[0]}"
-            if each.p_refute > ALPHA and not each.blocks:
+            doubt = f"{CHECK} did not pass: {each.refutation or each.no_verdict_reasons[0]}"
+            if each.p_refute > ALPHA and not each.no_verdict_reasons:
                 doubt = f"{CHECK}: there are too few contacts to test; use more repeats"
             whose = _get_evidence_and_protocol(each)
             for other in [whose] if whose in judged else judged:
                 if other[0] == whose[0]:
-                    doubts.setdefault(other, []).append(doubt)
+                    reasons.setdefault(other, []).append(doubt)
     return [
-        replace(each, doubts=(*each.doubts, *own_doubts))
-        if (own_doubts := doubts.get(_get_evidence_and_protocol(each)))
+        replace(each, no_support_reasons=(*each.no_support_reasons, *own_reasons))
+        if (own_reasons := reasons.get(_get_evidence_and_protocol(each)))
         else each
         for each in findings
     ] + list(checks)

@@ -23,7 +23,7 @@ from testbed.verdicts import assumptions as assume
 from testbed.verdicts import load_samples, predicted_load, rules
 from testbed.verdicts.claim import Claim, Part
 from testbed.verdicts.selection import ComparableRuns, select_saturated_arms
-from testbed.verdicts.size_series import list_size_blocks
+from testbed.verdicts.size_series import list_size_problems
 from testbed.verdicts.verdict import Finding
 from topologies.graph import Graph
 
@@ -143,8 +143,8 @@ def _collect_link_counts(
 def assess(arm: ComparableRuns, choice: str, counts: pd.DataFrame) -> list[Finding]:
     """Returns the findings on the load of every link, and on the growth of the busiest link's load.
     `choice` is "uniform" or "topology-aware"; `counts` is from `_collect_link_counts`."""
-    if blocks := arm.blocks(least=1):
-        return [CLAIM.finding(part, arm, blocks=blocks) for part in (LINKS, choice)]
+    if problems := arm.list_problems(least=1):
+        return [CLAIM.finding(part, arm, no_verdict_reasons=problems) for part in (LINKS, choice)]
     return [_assess_every_link(arm, counts), _assess_busiest_link_growth(arm, choice, counts)]
 
 
@@ -185,8 +185,8 @@ def _estimate_ratio_to_prediction(rows: pd.DataFrame) -> Estimate:
 
 
 def _assess_busiest_link_growth(arm: ComparableRuns, choice: str, counts: pd.DataFrame) -> Finding:
-    if blocks := list_size_blocks(arm):
-        return CLAIM.finding(choice, arm, blocks=blocks)
+    if problems := list_size_problems(arm):
+        return CLAIM.finding(choice, arm, no_verdict_reasons=problems)
     measured, predicted = {}, []
     for nodes in arm.sizes:
         rows = counts[counts["nodes"] == nodes]
@@ -203,9 +203,11 @@ def _assess_busiest_link_growth(arm: ComparableRuns, choice: str, counts: pd.Dat
             f"sizes {arm.sizes}: the routes alone predict an exponent of {exponent:.2f}, because "
             "the hosts are spread unevenly; choose larger multiples of the number of subnets"
         )
-        return CLAIM.finding(choice, arm, blocks=(uneven,))
+        return CLAIM.finding(choice, arm, no_verdict_reasons=(uneven,))
     if not all(each.value for each in measured.values()):
-        return CLAIM.finding(choice, arm, blocks=("the link carried no packets; raise rounds",))
+        return CLAIM.finding(
+            choice, arm, no_verdict_reasons=("the link carried no packets; raise rounds",)
+        )
     return CLAIM.finding(
         choice,
         arm,

@@ -233,9 +233,15 @@ def expected_load(tables: Sequence[RunTables], arm: ComparableRuns) -> float:
 def _make_ratio_finding(
     part: str, arm: ComparableRuns, measured: Estimate, unit: str, *notes: str
 ) -> Finding:
-    blocks = arm.blocks(least=1)
+    problems = arm.list_problems(least=1)
     return CLAIM.finding(
-        part, arm, predicted=1.0, measured=measured, unit=unit, blocks=blocks, notes=notes
+        part,
+        arm,
+        predicted=1.0,
+        measured=measured,
+        unit=unit,
+        no_verdict_reasons=problems,
+        notes=notes,
     )
 
 

@@ -123,17 +123,20 @@ def _assess(limit: Limit, runs: Runs, control: Runs) -> list[Finding]:
 def _report(part: str, measured: Estimate, runs: Runs, control: Runs, **fields: Any) -> Finding:
     """Returns a finding on some runs. An unreliable control prevents a verdict too, because it
     may supply their baseline."""
-    blocks: list[str] = []
-    doubts: list[str] = []
+    no_verdict_reasons: list[str] = []
+    no_support_reasons: list[str] = []
     for arm in (*runs.arms, *control.arms):
-        blocks += arm.blocks()
-        doubts += load_samples.list_doubts(arm.valid_runs)
-    if not (blocks or math.isfinite(measured.value)):
-        blocks.append("some runs ended too early to measure this")
-    if blocks:
-        fields |= {"blocks": tuple(dict.fromkeys(blocks)), "details": ()}
+        no_verdict_reasons += arm.list_problems()
+        no_support_reasons += load_samples.list_no_support_reasons(arm.valid_runs)
+    if not (no_verdict_reasons or math.isfinite(measured.value)):
+        no_verdict_reasons.append("some runs ended too early to measure this")
+    if no_verdict_reasons:
+        fields |= {"no_verdict_reasons": tuple(dict.fromkeys(no_verdict_reasons)), "details": ()}
     else:
-        fields |= {"measured": measured, "doubts": tuple(dict.fromkeys(doubts))}
+        fields |= {
+            "measured": measured,
+            "no_support_reasons": tuple(dict.fromkeys(no_support_reasons)),
+        }
     evidence = runs.arms[0].conditions["evidence"]
     return CLAIM.finding(
         part,

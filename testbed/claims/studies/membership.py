@@ -195,15 +195,15 @@ def _assess_false_alarms(arm: ComparableRuns) -> Finding:
         predicted=0.0,
         measured=estimates.mean(runs["false_convictions"] / pairs),
         unit="fraction of the members that are wrongly declared dead",
-        blocks=arm.blocks(),
+        no_verdict_reasons=arm.list_problems(),
     )
 
 
 def _assess_load_growth(part: str, arm: ComparableRuns) -> Finding:
     """Judges how the load of a member grows with the group."""
-    blocks = arm.blocks(least=2)
-    if blocks:
-        return CLAIM.finding(part, arm, blocks=blocks)
+    problems = arm.list_problems(least=2)
+    if problems:
+        return CLAIM.finding(part, arm, no_verdict_reasons=problems)
     means = {nodes: estimates.mean(arm.values(LOAD, nodes)) for nodes in arm.sizes}
     return CLAIM.finding(
         part,

@@ -141,7 +141,7 @@ def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[
                         predicted=1.0,
                         measured=estimates.mean(measure(arm.valid_runs)),
                         unit=unit,
-                        blocks=arm.blocks(),
+                        no_verdict_reasons=arm.list_problems(),
                         notes=(_describe_means(group, measure),),
                     )
                 )
@@ -164,7 +164,9 @@ def _assess_deliveries_under_loss(
     for arm in arms:
         if arm.meets(assume.NO_LOSS_ON_LINKS) or arm.rows["kind"].iloc[0] != "stream":
             continue
-        finding = partial(CLAIM.finding, part, arm, predicted=1.0, blocks=arm.blocks())
+        finding = partial(
+            CLAIM.finding, part, arm, predicted=1.0, no_verdict_reasons=arm.list_problems()
+        )
         if len(arm.valid_runs) < 2:
             findings.append(finding())
             continue

@@ -127,10 +127,10 @@ def _assess_histograms(
 ) -> list[Finding]:
     """Returns the findings on both parts, for cells on hosts or for simulated ones."""
     cells = [cell for _, cell in histograms]
-    blocks = {
+    problems = {
         text: None
         for one, cell in histograms
-        for text in ComparableRuns(protocol, {}, arm_rows(cell.runs, one, 0)).blocks()
+        for text in ComparableRuns(protocol, {}, arm_rows(cell.runs, one, 0)).list_problems()
     }
     frame: dict[str, Any] = {
         "conditions": _merge_conditions(protocol, cells) | {"evidence": evidence},
@@ -138,8 +138,10 @@ def _assess_histograms(
         "runs": sum(len(cell.runs) for cell in cells),
         "voided": int(sum(cell.runs["voided"].sum() for cell in cells)),
     }
-    if blocks:
-        return [CLAIM.finding(part, blocks=tuple(blocks), **frame) for part in CLAIM.parts]
+    if problems:
+        return [
+            CLAIM.finding(part, no_verdict_reasons=tuple(problems), **frame) for part in CLAIM.parts
+        ]
     total = sum(cell.multicasts for cell in cells)
     share = Proportion(
         sum(round(sum_between_modes(cell.counts.astype(float))) for cell in cells), total
@@ -157,7 +159,7 @@ def _assess_histograms(
             / total,
             measured=share,
             unit=f"fraction of the multicasts that reach {FEW:.0%} to {MOST:.0%} of the nodes",
-            doubts=(f"{DISTRIBUTION}: {fails}",) if p_differ <= ALPHA else (),
+            no_support_reasons=(f"{DISTRIBUTION}: {fails}",) if p_differ <= ALPHA else (),
         ),
         CLAIM.finding(
             DISTRIBUTION,

@@ -124,9 +124,11 @@ def judge(tables: Sequence[RunTables], replacements: Mapping[str, str]) -> list[
             1 / count_updates_since_failure(tables, arm)
         )
         unit = "updates in a log at the end, divided by those since the failure"
-        expected, blocks = predict()[part], arm.blocks()
+        expected, problems = predict()[part], arm.list_problems()
         findings.append(
-            CLAIM.finding(part, arm, predicted=expected, measured=kept, unit=unit, blocks=blocks)
+            CLAIM.finding(
+                part, arm, predicted=expected, measured=kept, unit=unit, no_verdict_reasons=problems
+            )
         )
     missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
     because = f"no run of {PROTOCOL} in which a replica is killed"

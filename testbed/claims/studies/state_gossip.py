@@ -136,8 +136,10 @@ def _assess_traffic_after_flip(arms: Sequence[ComparableRuns]) -> list[Finding]:
         if limit and len(arm.valid_runs) > 1:
             sent = estimates.mean(arm.valid_runs["data_after_flip"]).scaled(1 / limit)
             unit = "news sent after the flip, divided by the limit"
-            blocks = arm.blocks(least=1)
+            problems = arm.list_problems(least=1)
             findings.append(
-                CLAIM.finding(BUSY, arm, predicted=1.0, measured=sent, unit=unit, blocks=blocks)
+                CLAIM.finding(
+                    BUSY, arm, predicted=1.0, measured=sent, unit=unit, no_verdict_reasons=problems
+                )
             )
     return findings

@@ -319,15 +319,15 @@ def _assess_statistic(
         voided=sum(arm.voided for arm, _ in pairs),
         details=tuple(cell.row() for cell in cells),
     )
-    blocks = list(dict.fromkeys(text for arm, _ in pairs for text in arm.blocks()))
+    problems = list(dict.fromkeys(text for arm, _ in pairs for text in arm.list_problems()))
     for pair in pairs:
-        blocks += [text for arm in pair for text in cut_short.list_reasons(arm, statistic.metric)]
+        problems += [text for arm in pair for text in cut_short.list_reasons(arm, statistic.metric)]
     if wanting := sum(len(arm.sizes) for arm, _ in pairs) - len(cells):
-        blocks.append(
+        problems.append(
             f"{wanting} cells have fewer than {MIN_RUNS_PER_CELL} runs that reached every node"
         )
-    if blocks:
-        return replace(frame, blocks=tuple(blocks))
+    if problems:
+        return replace(frame, no_verdict_reasons=tuple(problems))
     missed = [sum(len(pair[side].unfinished) for pair in pairs) for side in (0, 1)]
     left_out = (
         f"excluded because they missed a node: {missed[0]} emulated and {missed[1]} simulated runs"
@@ -359,15 +359,17 @@ def _assess_replays(part: str, every_arm: Sequence[ComparableRuns]) -> Finding:
         )
         return CLAIM.not_run(part, because=because)[0]
     runs = pd.concat([arm.valid_runs for arm in arms]).dropna(subset="replay_rounds")
-    blocks = tuple(dict.fromkeys(text for arm in arms for text in arm.blocks()))
+    problems = tuple(dict.fromkeys(text for arm in arms for text in arm.list_problems()))
     timed = runs[np.isfinite(runs["rounds_to_all"])]
     differing = runs.loc[runs["replay"] == DIFFERENT, "run"].tolist()
-    if differing and not blocks and len(timed) < MIN_RUNS_PER_CELL:
+    if differing and not problems and len(timed) < MIN_RUNS_PER_CELL:
         return _fail_for_differing_runs(CLAIM.finding(part, arms[0], runs=len(runs)), differing)
     if not differing:
-        blocks += tuple(text for arm in arms for text in cut_short.list_reasons(arm))
-    if blocks or len(timed) < MIN_RUNS_PER_CELL:
-        return CLAIM.finding(part, arms[0], blocks=blocks or (f"only {len(timed)} finished runs",))
+        problems += tuple(text for arm in arms for text in cut_short.list_reasons(arm))
+    if problems or len(timed) < MIN_RUNS_PER_CELL:
+        return CLAIM.finding(
+            part, arms[0], no_verdict_reasons=problems or (f"only {len(timed)} finished runs",)
+        )
     longer = estimates.mean(timed["rounds_to_all"] - timed["replay_rounds"])
     longer = longer.scaled(1 / timed["replay_rounds"].mean())
     same, late = (int((runs["replay"] == word).sum()) for word in (SAME, LATE))
@@ -408,7 +410,7 @@ def _assess_records(tables: Sequence[RunTables]) -> Finding | None:
         measured=Estimate(1 - len(differences) / runs, 0.0),
         unit="fraction of the runs that equal their simulation",
         p_support=0.0,
-        blocks=tuple(reason for each in hosts for reason in each.health["reasons"]),
+        no_verdict_reasons=tuple(reason for each in hosts for reason in each.health["reasons"]),
         notes=(
             f"{runs - len(differences)} of {runs} runs are identical to their simulation "
             f"({records:,} records compared)",

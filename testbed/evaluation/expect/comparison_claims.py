@@ -418,7 +418,7 @@ def _make_finding(
 ) -> Finding:
     """Combines the tests of one protocol's pairs into one test result. The `worst` pair gives the
     measured ratio, and the `lacking` ones are open only for lack of runs. `among` counts the pairs
-    of all protocols. The result's `blocks` are the reasons why no verdict can be given."""
+    of all protocols."""
     cells = [*_index_cells(pairs).values()]
     first, bound = cells[0], Bound(**cells[0].entry["claim"])
     [(_, factor)] = list_limits(bound)
@@ -451,7 +451,7 @@ def _make_finding(
         else Interval(factor, math.inf),
         p_support=test.p_support,
         p_refute=test.p_refute,
-        blocks=(obstacle.reason,) if obstacle else (),
+        no_verdict_reasons=(obstacle.reason,) if obstacle else (),
         notes=tuple(notes),
         runs=runs,
         voided=sum(cell.row["voided"] for cell in cells),

@@ -6,9 +6,7 @@ result are tested alike. `stats/growth_tests.py` has the statistical test.
 
 A row's field "laws" has an *entry* for each claim, with its text ("bound") and its growth rate
 ("law"). `Evidence` pairs a cell's row with that entry. An *obstacle* (a `Flaw`) is a reason why no
-verdict can be given, and is reported under `blocks`. `doubts` are reasons why the means cannot
-support a claim, although they may refute it. A *remedy* (a `Change`) is advice on how to decide an
-open claim.
+verdict can be given. A *remedy* (a `Change`) is advice on how to decide an open claim.
 """
 
 import math
@@ -127,8 +125,8 @@ def _evaluate_series(
         unit="exponent of N",
         p_support=decision.p if decision.word == growth_tests.HOLDS else 1.0,
         p_refute=decision.p if decision.word == growth_tests.REFUTED else 1.0,
-        blocks=(obstacle.reason,) if obstacle else (),
-        doubts=tuple(problems),
+        no_verdict_reasons=(obstacle.reason,) if obstacle else (),
+        no_support_reasons=tuple(problems),
         refutation=_describe_refutation(means, decision, problems),
         notes=() if obstacle else _note_missed_hosts(metric, rows),
         runs=runs,

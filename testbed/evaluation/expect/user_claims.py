@@ -154,8 +154,7 @@ def _make_open_verdict(
         source="the experiment",
         expected="supported",  # the user expects the claim to hold
         conditions={"sizes": []},
-        # `blocks` lists the reasons why the runs cannot decide the claim.
-        blocks=(reason,),
+        no_verdict_reasons=(reason,),
         runs=sum(row["runs"] for row in rows),
         evidence=evidence,
         details=({"series": series, "metric": bound.metric, "claim": to_fields(bound)},),

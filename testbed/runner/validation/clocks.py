@@ -141,7 +141,10 @@ def block_if_clocks_disagree(
     the findings from hosts are marked as undecidable."""
     why = _describe_disagreement(tables)
     return [
-        replace(f, blocks=(why, *f.blocks)) if why and _is_from_hosts(f) else f for f in findings
+        replace(f, no_verdict_reasons=(why, *f.no_verdict_reasons))
+        if why and _is_from_hosts(f)
+        else f
+        for f in findings
     ]
 
 

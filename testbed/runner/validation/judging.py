@@ -110,7 +110,7 @@ class Family:
         self.rerun, self.resample = {}, set()
         standings = registry.standings([*self.rows.values()])
         deciding = {id(row) for standing in standings for row in standing.deciding_verdicts}
-        blocked = {finding.claim for finding in findings.values() if finding.blocks}
+        blocked = {finding.claim for finding in findings.values() if finding.no_verdict_reasons}
         failed = _find_claims_with_failed_check(self.rows.values())
         for place, (key, finding) in enumerate(findings.items()):
             row = self.rows[key]
@@ -119,7 +119,7 @@ class Family:
                 continue
             # More runs cannot help if there are too few sizes, or if a growth rate is already
             # rejected.
-            is_stuck = bool(finding.blocks or finding.remedy)
+            is_stuck = bool(finding.no_verdict_reasons or finding.remedy)
             # Later looks take long, so they serve only parts that keep a claim open because of
             # variance.
             if self.looks > 1 and not plan.divided and (is_stuck or id(row) not in deciding):
@@ -127,7 +127,7 @@ class Family:
             if place < from_runs and (plan.divided or row.voided or not is_stuck):
                 for name in claim_registry.load(row.claim).CLAIM.experiments_of(row.part):
                     self.rerun[name] = max(self.rerun.get(name, 0), finding.needed_nodes)
-            elif place >= from_runs and not finding.blocks:
+            elif place >= from_runs and not finding.no_verdict_reasons:
                 self.resample.add(row.claim)
 
     def _select_final_rows(self, latest: Mapping[str, Verdict]) -> dict[str, Verdict]:

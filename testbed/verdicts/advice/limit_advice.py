@@ -4,8 +4,7 @@ A claim is *open* if its test is inconclusive. A `Bound` is a parsed claim, with
 `least` and the upper limit `most`. `bound.is_met_by(x)` says whether x meets them. `bound.share` is
 the fraction of the runs that must do so. A `ComparableRuns` has the runs of one protocol under one
 set of conditions: all their `rows`, the `valid_runs`, which are not void, and their settings in
-`cells`. A `Finding` is a test result, whose `doubts` say why it cannot confirm the claim. A `Flaw`
-is a reason why a measurement is unreliable.
+`cells`. A `Finding` is a test result. A `Flaw` is a reason why a measurement is unreliable.
 """
 
 import math
@@ -149,8 +148,8 @@ def advise_on_mean(
     )
     reason, finding = f"{sample} cannot {goal}", replace(finding, needed_runs=total["repeats"])
     if change.settings["repeats"] > _MAX_ADVISED_RUNS_FOR_MEAN:
-        return replace(finding, doubts=(f"{reason}; about {enough} would",)), None
-    return replace(finding, doubts=(reason,)), change
+        return replace(finding, no_support_reasons=(f"{reason}; about {enough} would",)), None
+    return replace(finding, no_support_reasons=(reason,)), change
 
 
 def explain_tie(bound: Bound, samples: Floats, cell: Conditions) -> Flaw:

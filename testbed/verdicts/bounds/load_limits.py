@@ -6,8 +6,6 @@ burst. So a load gets the betting test of `means`, which allows for such runs up
 A steady load has no bursts, and gets Student's t-test, which needs fewer runs. If that test is
 repeated as runs are added, each repetition (a *look*) corrects for skewness. A single test does
 not, so that stored results keep their verdicts.
-
-A finding's `blocks` are the reasons that rule out any verdict.
 """
 
 import math
@@ -47,8 +45,8 @@ def evaluate_load(
     if len(values) < 2:
         reason = "the load was measured only once; lower run.concurrent, or add repeats or rounds"
         change = Change("Run them sequentially", {"concurrent": 1, "repeats": max(cell.runs, 10)})
-        return replace(finding, blocks=(reason,)), change
-    finding = replace(finding, blocks=())
+        return replace(finding, no_verdict_reasons=(reason,)), change
+    finding = replace(finding, no_verdict_reasons=())
     if np.isinf(values).any():  # `means.check_unfinished_values` gives the reason
         return finding, None
 

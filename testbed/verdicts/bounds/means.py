@@ -7,9 +7,8 @@ upper limit. `load_limits` prepares the samples of a load for the same test.
 A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`.
 `bound.is_met_by(x)` says whether x meets them. A `ComparableRuns` has the runs of one protocol
 under one set of conditions: all their `rows`, the `valid_runs`, which are not void, and their
-settings in `cells`. A `Finding` is a test result. Its `blocks` are reasons against any verdict, and
-its `doubts` are reasons why the claim can be refuted but not confirmed. `p_support` and `p_refute`
-are the p-values for confirming and for refuting the claim.
+settings in `cells`. A `Finding` is a test result. `p_support` and `p_refute` are the p-values for
+confirming and for refuting the claim.
 """
 
 import math
@@ -100,7 +99,7 @@ def evaluate_mean(
     values = _collect_values(bound.metric, cell, tables)
     if values.empty:
         return explain_missing_mean(finding, bound, tables)
-    finding, mean = replace(finding, blocks=()), float(values.mean())
+    finding, mean = replace(finding, no_verdict_reasons=()), float(values.mean())
     if math.isinf(mean):  # `check_unfinished_values` gives the reason
         return finding, None
     # `lateness` is the time that the testbed may have added to a value, for example by polling.
@@ -118,15 +117,15 @@ def evaluate_mean(
     if tested.p_refute <= ALPHA:
         return tested, None
     if flaw := reliability.check_receivers(cell):
-        return replace(finding, blocks=(flaw.reason,)), None
+        return replace(finding, no_verdict_reasons=(flaw.reason,)), None
     if tested.p_support > ALPHA and bound.is_met_by(mean) != bound.is_met_by(
         mean - lateness.mean()
     ):
         late_runs = lateness_by_row[lateness_by_row > 0]
         reason = timing_errors.explain_lateness(bound, late_runs, cell.valid_runs, tables)
-        return replace(finding, blocks=(reason,)), None
+        return replace(finding, no_verdict_reasons=(reason,)), None
     if tested.p_support > ALPHA and bound.is_met_by(mean) != bound.is_met_by(mean + omitted.mean()):
-        return replace(finding, blocks=(IGNORED_RATES.reason,)), IGNORED_RATES.remedy
+        return replace(finding, no_verdict_reasons=(IGNORED_RATES.reason,)), IGNORED_RATES.remedy
     return tested, change
 
 
@@ -144,7 +143,7 @@ def start_finding(bound: Bound, cell: ComparableRuns, tables: RunTables) -> Find
         measured=None,
         p_support=1.0,
         p_refute=1.0,
-        doubts=(),
+        no_support_reasons=(),
         details=(),
     )
 
@@ -168,9 +167,9 @@ def explain_missing_mean(
         )
         core_metric = bound.metric.replace("between_groups", "core")
         change = change_metric("Test the core load", bound, core_metric)
-        return replace(finding, blocks=(reason,)), change
+        return replace(finding, no_verdict_reasons=(reason,)), change
     reason = f"these runs have no mean of {bound.metric}"
-    return replace(finding, blocks=finding.blocks or (reason,)), None
+    return replace(finding, no_verdict_reasons=finding.no_verdict_reasons or (reason,)), None
 
 
 def check_unfinished_values(
@@ -274,7 +273,7 @@ def evaluate_samples(
     busiest = highest[highest.mean(axis=1).argmax()]
     if needed > _MAX_RUNS:
         tie = limit_advice.explain_tie(bound, busiest, cell.cells[0])
-        return replace(finding, doubts=(tie.reason,)), tie.remedy
+        return replace(finding, no_support_reasons=(tie.reason,)), tie.remedy
     return limit_advice.advise_on_mean(finding, bound, cell, busiest, samples.runs, needed)
 
 

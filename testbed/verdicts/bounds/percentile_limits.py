@@ -9,9 +9,7 @@ run with `capacity` deliveries scores its own fraction.
 
 A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `most`. A
 `ComparableRuns` has the runs of one protocol under one set of conditions: all their `rows`, the
-`valid_runs`, which are not void, and their settings in `cells`. A `Finding` is a test result. Its
-`blocks` are reasons against any verdict, and its `doubts` are reasons why the claim can be refuted
-but not confirmed.
+`valid_runs`, which are not void, and their settings in `cells`. A `Finding` is a test result.
 """
 
 import math
@@ -43,7 +41,7 @@ def evaluate_percentile(
     finding = means.start_finding(bound, cell, tables)
     finding = replace(finding, statement=f"{bound}, over all deliveries", unit="seconds")
     if flaw := reliability.check_receivers(cell):
-        return replace(finding, blocks=(flaw.reason,)), None
+        return replace(finding, no_verdict_reasons=(flaw.reason,)), None
     latencies = arrival_times.tabulate_latencies(tables)
     latencies = latencies[latencies["run"].isin(cell.valid_runs["run"])]
     if latencies.empty:
@@ -81,7 +79,7 @@ def evaluate_percentile(
     )
     violations = f"{amount} of the deliveries were {'earlier' if bound.most is None else 'later'}"
     measured = Estimate(value if value == lowest else math.nan, math.nan)
-    finding = replace(finding, measured=measured, blocks=(), refutation=violations)
+    finding = replace(finding, measured=measured, no_verdict_reasons=(), refutation=violations)
     fraction_bound = Bound(bound.metric, most=allowed)
     tested, change = means.evaluate_values(
         finding,
@@ -104,7 +102,10 @@ def evaluate_percentile(
         flaw = IGNORED_RATES
     else:
         flaw = _explain_unknown(bound, cell, unknown)
-    return replace(tested, blocks=(flaw.reason,), doubts=(), needed_runs=0), flaw.remedy
+    tested = replace(
+        tested, no_verdict_reasons=(flaw.reason,), no_support_reasons=(), needed_runs=0
+    )
+    return tested, flaw.remedy
 
 
 def _score_runs(

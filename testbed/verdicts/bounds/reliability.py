@@ -4,9 +4,8 @@ Numeric limits, comparisons and growth rates use the same checks. Each `Flaw` st
 of its bias. For example, a load that can only be too low still refutes an upper limit.
 
 A cell's runs are passed as a `ComparableRuns` (the runs of one protocol under one set of
-conditions). Its `blocks` are the reasons that rule out any verdict, such as too many void runs, or
-fewer than `least` valid ones. A *batch* is a set of runs whose packets the routers counted
-together. A metric's `OF` is "batch" if its values come from those counts.
+conditions). A *batch* is a set of runs whose packets the routers counted together. A metric's `OF`
+is "batch" if its values come from those counts.
 """
 
 import math
@@ -34,7 +33,7 @@ from testbed.verdicts.advice.remedies import Change
 from testbed.verdicts.bounds import censoring, claim_scope
 from testbed.verdicts.bounds.flaws import Bias, Flaw
 from testbed.verdicts.selection import ComparableRuns
-from testbed.verdicts.user_protocols import list_payload_blocks
+from testbed.verdicts.user_protocols import list_payload_problems
 
 ENDED_BEFORE_FAULT = "some runs ended before their fault; schedule it earlier"
 _FULL_LINK = "a congested link may have capped the load; raise its rate or queue size"
@@ -53,11 +52,11 @@ def find_flaws(bound: Bound, cell: ComparableRuns, tables: RunTables) -> Iterato
     """Yields the reasons why a cell's measurement is unreliable, the most serious first."""
     index = int(cell.rows["cell"].iloc[0])
     conditions = cell_conditions.read_conditions(tables)[index]
-    # `list_payload_blocks` rules out a verdict if the protocol reports deliveries without ever
-    # sending the source's payload.
-    for reason in (*list_payload_blocks([tables], cell.protocol), *cell.blocks(least=1)):
+    # There is no verdict if the protocol reports deliveries without ever sending the source's
+    # payload.
+    for reason in (*list_payload_problems([tables], cell.protocol), *cell.list_problems(least=1)):
         yield Flaw(reason, Bias.UNKNOWN, remedies.suggest_virtual_time(conditions, cell.rows))
-    if (bound.applies_to_mean or not has_numeric_limit(bound)) and not cell.blocks(least=1):
+    if (bound.applies_to_mean or not has_numeric_limit(bound)) and not cell.list_problems(least=1):
         yield from check_abandoned_runs(cell.rows)
     # `EARLY_SENDS` covers only the first ln N rounds, so later rounds cannot change it.
     if bound.metric not in metrics.names() or (
@@ -175,7 +174,7 @@ def _check_saturated_load(
     for omission in load_samples.list_omissions(batches):
         # Saturated runs omit the packets that are sent only while a multicast is still spreading.
         bias = Bias.TOO_LOW if omission.needs_per_multicast_count else Bias.UNREPRESENTATIVE
-        if omission.blocks:  # the direction of the bias is unknown
+        if omission.prevents_verdict:  # the direction of the bias is unknown
             # Later rounds may have a higher peak, but they cannot undo the one that was seen.
             bias = Bias.TOO_LOW if is_peak and has_numeric_limit(bound) else Bias.UNKNOWN
         if bound.applies_to_mean or bias is not Bias.UNREPRESENTATIVE:

@@ -9,8 +9,7 @@ A `Bound` is a parsed claim, with the lower limit `least` and the upper limit `m
 `bound.is_met_by(x)` says whether x meets them. `bound.share` is the fraction of the runs that must
 do so. A `ComparableRuns` has the runs of one protocol under one set of conditions: all their
 `rows`, the `valid_runs`, which are not void, and their settings in `cells`. A `Finding` is a test
-result. Its `blocks` are reasons against any verdict, and its `doubts` are reasons why the claim can
-be refuted but not confirmed.
+result.
 """
 
 import math
@@ -84,8 +83,7 @@ def evaluate_runs(
     measured: Proportion | None = highest if p_refute <= alpha else lowest
 
     flaws = []
-    # `cell.blocks` lists other reasons against a verdict, such as that no run is valid.
-    if not runs.total and not cell.blocks(least=1):
+    if not runs.total and not cell.list_problems(least=1):
         flaws.append(Flaw(f"{cell.protocol} N={nodes}: these runs have no {bound.metric}"))
     if undecided and is_open:
         flaws += _explain_undecided_runs(bound, runs, cell, tables)
@@ -93,10 +91,10 @@ def evaluate_runs(
     if runs.total and p_refute > alpha and (no_receivers := reliability.check_receivers(cell)):
         flaws.append(no_receivers)
     change = next((flaw.remedy for flaw in reversed(flaws) if flaw.remedy), None)
-    doubts: tuple[str, ...] = ()
+    reasons: tuple[str, ...] = ()
     if is_open and runs.total and not flaws:
         reason, change = limit_advice.advise_on_fraction(bound, met, draws, cell.runs, conditions)
-        doubts = (reason,)
+        reasons = (reason,)
 
     # If a cost was not counted until the protocol stopped sending, this says when the count ended.
     cost_until = ""
@@ -125,8 +123,8 @@ def evaluate_runs(
         margin=Interval(bound.share, math.inf),
         p_support=p_support,
         p_refute=p_refute,
-        blocks=tuple(flaw.reason for flaw in flaws),
-        doubts=doubts,
+        no_verdict_reasons=tuple(flaw.reason for flaw in flaws),
+        no_support_reasons=reasons,
         refutation="; ".join([violations + _describe_violations(bound, runs.known_values), *notes]),
         notes=notes,
         cost_until=cost_until,

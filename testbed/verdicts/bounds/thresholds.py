@@ -7,9 +7,7 @@ the result.
 
 A bound has the lower limit `least` and the upper limit `most`. A `ComparableRuns` has the runs of
 one protocol under one set of conditions, with their measurements in `rows` and their settings in
-`cells`. A `Finding` is a test result. Its `blocks` are reasons against any verdict, and its
-`doubts` are reasons why the claim can be refuted but not confirmed. A `Change` is a suggestion that
-would decide an open claim.
+`cells`. A `Finding` is a test result. A `Change` is a suggestion that would decide an open claim.
 
 A `Look` is an interim analysis: one test on the first `runs` runs of a cell, with a part of the
 error rate. It ignores the `omitted_runs` that came later.
@@ -154,7 +152,11 @@ def _evaluate_cell(
     # An obstacle prevents a verdict whatever was measured, for example a missing metric.
     if obstacle := cell_obstacles.find_obstacle(bound, tables, index):
         finding = replace(
-            finding, measured=None, blocks=(obstacle.reason,), doubts=(), needed_runs=0
+            finding,
+            measured=None,
+            no_verdict_reasons=(obstacle.reason,),
+            no_support_reasons=(),
+            needed_runs=0,
         )
         change = obstacle.remedy
 
@@ -165,11 +167,13 @@ def _evaluate_cell(
     verdict = _use_interval_of_table(verdict, bound, finding, statistics)
     if verdict.verdict != INCONCLUSIVE:
         change = None
-    elif bound.applies_to_mean and not (change or finding.blocks or finding.doubts):
+    elif bound.applies_to_mean and not (
+        change or finding.no_verdict_reasons or finding.no_support_reasons
+    ):
         change = limit_advice.suggest_runs_from_interval(verdict)
     # A suggested number of runs must be larger than the number already recorded.
     change = change and exceed_recorded_runs(change, look.runs + look.omitted_runs)
-    lacks_runs = verdict.verdict == INCONCLUSIVE and not (flaws or finding.blocks)
+    lacks_runs = verdict.verdict == INCONCLUSIVE and not (flaws or finding.no_verdict_reasons)
     lacks_runs &= change is None or change.only_adds_runs
     sample_notes = looks.describe_sample(
         look.runs, look.omitted_runs, is_exhausted=lacks_runs and look.is_last
@@ -227,15 +231,23 @@ def _test_with_flaws(
         finding = replace(finding, p_refute=p_refute)
         if bound.most is None and finding.p_support <= alpha:
             flaws = [flaw for flaw in flaws if flaw.bias is not Bias.TOO_LOW]
-    blocks = (*(flaw.reason for flaw in flaws if flaw.bias is Bias.UNKNOWN), *finding.blocks)
-    doubts = tuple(flaw.reason for flaw in flaws if flaw.bias is not Bias.UNKNOWN)
+    no_verdict_reasons = (
+        *(flaw.reason for flaw in flaws if flaw.bias is Bias.UNKNOWN),
+        *finding.no_verdict_reasons,
+    )
+    no_support_reasons = tuple(flaw.reason for flaw in flaws if flaw.bias is not Bias.UNKNOWN)
     if flaws:
-        fallback = change if finding.blocks else None  # more runs would have the same flaws
+        # More runs would have the same flaws.
+        fallback = change if finding.no_verdict_reasons else None
         change = next((flaw.remedy for flaw in flaws if flaw.remedy), fallback)
         finding = replace(finding, needed_runs=0)
     # Notes are always printed, so they explain why a value within its limit leaves the claim open.
-    notes = () if blocks or finding.p_refute <= alpha else doubts
-    finding = replace(finding, blocks=blocks, doubts=doubts or finding.doubts)
+    notes = () if no_verdict_reasons or finding.p_refute <= alpha else no_support_reasons
+    finding = replace(
+        finding,
+        no_verdict_reasons=no_verdict_reasons,
+        no_support_reasons=no_support_reasons or finding.no_support_reasons,
+    )
     return replace(finding, notes=(*finding.notes, *notes)), change
 
 

@@ -58,7 +58,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     for limit in LIMITS:
         runs, control = limit.select_runs(tables, {})
         arms = [*runs.arms, *control.arms]
-        if runs.arms and control.arms and not any(arm.blocks() for arm in arms):
+        if runs.arms and control.arms and not any(arm.list_problems() for arm in arms):
             remedy = limit_results.make_remedy(limit, measured.get(limit.name))
             remedied = Runs([], {})
             if remedy and remedy.rows:

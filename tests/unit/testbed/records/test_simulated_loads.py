@@ -237,4 +237,4 @@ def test_the_claim_holds_and_notices_a_wrong_link_and_a_wrong_protocol(tmp_path)
 def test_hosts_too_few_to_share_equal_paths_give_no_verdict_on_growth(simulate):
     tables = simulate(SATURATED, topology="ring", nodes=[6, 12, 18, 24, 48], rounds=10).tables
     _, growth, *_ = claims.load("backbone").judge([tables], {})
-    assert "spread unevenly" in growth.blocks[0]
+    assert "spread unevenly" in growth.no_verdict_reasons[0]

@@ -268,10 +268,10 @@ def test_the_advice_for_a_share_is_twice_the_runs_that_decide(runs: int, share: 
     [
         (1.099, {"se": 0.01}, ""),
         (1.05, {"remedy": "mend the protocol"}, "mend the protocol"),
-        (1.05, {"blocks": ("no core",)}, ""),
+        (1.05, {"no_verdict_reasons": ("no core",)}, ""),
         (
             1.05,
-            {"blocks": ("few sizes",), "conditions": {"sizes": [8, 32]}},
+            {"no_verdict_reasons": ("few sizes",), "conditions": {"sizes": [8, 32]}},
             "add sizes: --set nodes=8,16,32,64,128",
         ),
     ],
@@ -310,7 +310,10 @@ def test_a_claim_that_is_open_under_one_condition_says_where_it_holds() -> None:
     ("more", "remedy"),
     [
         ({}, "about 110 rounds per size may give a verdict"),
-        ({"blocks": ("few sizes",), "conditions": {"sizes": [8, 32]}}, "8, 16, 32, 64, 128 hosts"),
+        (
+            {"no_verdict_reasons": ("few sizes",), "conditions": {"sizes": [8, 32]}},
+            "8, 16, 32, 64, 128 hosts",
+        ),
     ],
 )
 def test_the_report_of_a_script_advises_no_option(more, remedy: str) -> None:

@@ -75,8 +75,8 @@ def lose_one_run(arm: ComparableRuns, nodes: int, *, censored: int) -> Comparabl
 
 
 def test_a_run_that_was_cut_short_casts_doubt_on_log_growth_unlike_one_that_died_out() -> None:
-    assert not rules.assess_log_growth(lose_one_run(push_arm(), 8, censored=0)).doubts
-    (doubt,) = rules.assess_log_growth(lose_one_run(push_arm(), 8, censored=1)).doubts
+    assert not rules.assess_log_growth(lose_one_run(push_arm(), 8, censored=0)).no_support_reasons
+    (doubt,) = rules.assess_log_growth(lose_one_run(push_arm(), 8, censored=1)).no_support_reasons
     assert "1 of 300 runs of push were stopped at horizon_rounds = 40" in doubt
 
 

@@ -49,7 +49,7 @@ def test_a_power_law_below_the_bound_still_has_to_lose_against_log_n() -> None:
     law = {n: t + 8 for n, t in times(0.5).items()}
     grown = rules.assess_log_growth(arm_of(law))
     assert grown.p_support < 0.01, "the exponent alone would support it"
-    assert "log N does not fit, and sqrt N fits far better" in grown.doubts[0]
+    assert "log N does not fit, and sqrt N fits far better" in grown.no_support_reasons[0]
     assert "takes longer in larger groups" in grown.remedy
 
 
@@ -63,23 +63,26 @@ def test_a_linear_term_does_not_fit_although_log_n_beats_sqrt_n() -> None:
         arm_of(scattered(lambda n: math.log2(n) + n / 200, (*SIZES, 256)))
     )
     assert grown.p_support < 0.01
-    assert grown.doubts[0].startswith("log N does not fit: the smaller sizes predict")
+    assert grown.no_support_reasons[0].startswith("log N does not fit: the smaller sizes predict")
     assert "like log N" not in grown.shown
 
 
 def test_log_n_comes_with_its_sizes_and_the_laws_that_they_cannot_rule_out() -> None:
     arm = arm_of({n: math.log(n) + np.linspace(-1.2, 1.2, 30) for n in (8, 16, 32, 64, 256)})
     grown = rules.assess_log_growth(arm)
-    assert not grown.doubts
+    assert not grown.no_support_reasons
     assert grown.shown.startswith("the time grows like log N over 8 to 256 hosts, but these sizes")
     assert "log^2 N" in grown.shown
-    doubts = rules.assess_log_growth(arm, rule_out="log^2 N").doubts
-    assert doubts == ("these runs cannot distinguish log N from log^2 N; use more repeats",)
+    reasons = rules.assess_log_growth(arm, rule_out="log^2 N").no_support_reasons
+    assert reasons == ("these runs cannot distinguish log N from log^2 N; use more repeats",)
 
 
 def test_a_constant_time_is_within_o_log_n() -> None:
     grown = rules.assess_log_growth(arm_of(scattered(lambda n: 3)))
-    assert (grown.doubts, grown.shown) == ((), "the time is constant over 8 to 128 hosts")
+    assert (grown.no_support_reasons, grown.shown) == (
+        (),
+        "the time is constant over 8 to 128 hosts",
+    )
 
 
 def test_the_slowest_runs_of_one_size_are_not_left_out_silently() -> None:
@@ -87,7 +90,7 @@ def test_the_slowest_runs_of_one_size_are_not_left_out_silently() -> None:
     law[128] = np.r_[law[128][:10], [math.inf] * 10]
     grown = rules.assess_log_growth(arm_of(law))
     assert grown.p_refute < 0.0001 and grown.report(0.3)["measured"].value == 0.5
-    assert grown.doubts[0] == "only 10 of 20 runs with 128 hosts reached every host"
+    assert grown.no_support_reasons[0] == "only 10 of 20 runs with 128 hosts reached every host"
 
 
 def test_one_unreached_node_in_three_hundred_runs_does_no_harm() -> None:
@@ -96,7 +99,7 @@ def test_one_unreached_node_in_three_hundred_runs_does_no_harm() -> None:
     law[8][0] = math.inf
     grown = rules.assess_log_growth(arm_of(law))
     assert grown.p_support < 0.01
-    assert not grown.doubts
+    assert not grown.no_support_reasons
 
 
 def test_one_run_in_ten_unreached_is_not_supported() -> None:

@@ -89,28 +89,28 @@ def test_voided_runs_are_counted_and_not_used(tables: RunTables) -> None:
     (arm,) = select_dissemination_arms([with_runs(tables, voided=tables.runs["run"] == 1)], "push")
     assert arm.voided == 1
     assert len(arm.values("rounds_to_all", 8)) == 19
-    assert arm.blocks() == ()
+    assert arm.list_problems() == ()
 
 
 def test_more_than_a_twentieth_voided_blocks(tables: RunTables) -> None:
     late = tables.runs["run"] <= 2
     (arm,) = select_dissemination_arms([with_runs(tables, voided=late)], "push")
-    assert arm.blocks() == ("push N=8: 10% of 20 voided, but a verdict allows at most 5%",)
+    assert arm.list_problems() == ("push N=8: 10% of 20 voided, but a verdict allows at most 5%",)
     reasons = late.map({True: "tick lateness", False: ""})
     (arm,) = select_dissemination_arms([with_runs(tables, voided=late, reasons=reasons)], "push")
-    assert arm.blocks() == ("push N=8: 10% of 20 voided, e.g. tick lateness",)
+    assert arm.list_problems() == ("push N=8: 10% of 20 voided, e.g. tick lateness",)
 
 
 def test_too_few_runs_block() -> None:
     (arm,) = select_dissemination_arms([synthetic.latency((8,), 5)], "push")
-    assert "5 healthy runs, fewer than 10" in arm.blocks()[0]
+    assert "5 healthy runs, fewer than 10" in arm.list_problems()[0]
 
 
 def test_an_unexplained_datagram_blocks_every_arm_of_its_directory(tables: RunTables) -> None:
     health = {"ok": False, "unexplained": ["h3: 1 datagram unexplained"]}
     unhealthy = dataclasses.replace(tables, health=health)
     (arm,) = select_dissemination_arms([unhealthy], "push")
-    assert arm.blocks() == ("h3: 1 datagram unexplained",)
+    assert arm.list_problems() == ("h3: 1 datagram unexplained",)
 
 
 def test_saturated_batches_are_no_disseminations() -> None:

@@ -69,7 +69,7 @@ def test_an_open_claim_says_how_many_more_runs_would_decide_it() -> None:
     assert f"about {few.more_runs:,} more runs may give a verdict" in few.reasons[0]
     assert after(20 + few.more_runs).verdict == "supported"
     assert after(20 + few.more_runs // 2).verdict == "inconclusive"
-    assert one(p_support=0.3, doubts=("needs 5 sizes",)).more_runs == 0
+    assert one(p_support=0.3, no_support_reasons=("needs 5 sizes",)).more_runs == 0
 
 
 def test_a_small_p_refute_gives_refuted() -> None:
@@ -77,14 +77,17 @@ def test_a_small_p_refute_gives_refuted() -> None:
 
 
 def test_a_block_prevents_both_support_and_refutation() -> None:
-    assert one(blocks=("busy machine",)).verdict == "inconclusive"
-    found = one(p_support=1.0, p_refute=1e-9, blocks=("busy machine",))
+    assert one(no_verdict_reasons=("busy machine",)).verdict == "inconclusive"
+    found = one(p_support=1.0, p_refute=1e-9, no_verdict_reasons=("busy machine",))
     assert (found.verdict, found.reasons) == ("inconclusive", ("busy machine",))
 
 
 def test_a_doubt_forbids_support_but_not_refutation() -> None:
-    assert one(doubts=("a check failed",)).verdict == "inconclusive"
-    assert one(p_support=1.0, p_refute=1e-9, doubts=("a check failed",)).verdict == "refuted"
+    assert one(no_support_reasons=("a check failed",)).verdict == "inconclusive"
+    assert (
+        one(p_support=1.0, p_refute=1e-9, no_support_reasons=("a check failed",)).verdict
+        == "refuted"
+    )
 
 
 def test_simulated_support_is_verified_by_the_model_only() -> None:

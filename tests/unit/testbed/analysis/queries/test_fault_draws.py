@@ -161,4 +161,4 @@ def test_a_claim_counts_draws_unless_the_targets_are_uniform(tmp_path, parent, t
     tables = simulate_with_batches_of_real_time(tmp_path, 6, protocol=str(path), **settings).tables
     reach, *_ = claims.on_runs("C6", [tables], {"push": "mine"})
     assert reach.p_support == pytest.approx(0.95**trials)
-    assert ("only 4 draws" in str(reach.blocks)) == (trials == 4)
+    assert ("only 4 draws" in str(reach.no_verdict_reasons)) == (trials == 4)

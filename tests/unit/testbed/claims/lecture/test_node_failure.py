@@ -77,9 +77,9 @@ def test_survivors_that_are_missed_refute_the_reach() -> None:
 def test_void_runs_give_no_verdict() -> None:
     failed = make_failed({32: 9})
     failed.rows.loc[:29, "voided"] = True
-    assert ["50% of 60 voided" in each.blocks[0] for each in assess(failed, LOSSY, CLEAN)] == [
-        True
-    ] * 3
+    assert [
+        "50% of 60 voided" in each.no_verdict_reasons[0] for each in assess(failed, LOSSY, CLEAN)
+    ] == [True] * 3
 
 
 @pytest.mark.parametrize(("lossy", "clean"), [(None, CLEAN), (LOSSY, None)])
@@ -87,7 +87,7 @@ def test_the_factors_need_runs_with_and_without_loss(lossy, clean) -> None:
     reach, *factors = assess(make_failed({32: 9}), lossy, clean)
     assert decide(reach) == ["supported"]
     assert [each.part for each in factors] == [HALVED, RELIABILITY]
-    assert factors[0].blocks[0].startswith("not run: no failure-free runs")
+    assert factors[0].no_verdict_reasons[0].startswith("not run: no failure-free runs")
 
 
 def test_the_time_needs_a_group_of_half_the_size() -> None:
@@ -158,4 +158,4 @@ def test_runs_with_dead_nodes_and_loss_are_not_tested() -> None:
 def test_without_runs_of_push_the_factors_are_not_run() -> None:
     found = by_part(judge([make_tables("mine")], {}))
     assert [*found] == [HALVED, RELIABILITY]
-    assert found[HALVED].blocks[0].startswith("not run: no run of push with half")
+    assert found[HALVED].no_verdict_reasons[0].startswith("not run: no run of push with half")

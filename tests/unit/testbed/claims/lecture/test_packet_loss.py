@@ -116,7 +116,7 @@ def test_7_hosts_are_too_few_to_compare_reliability() -> None:
 
 def test_only_sizes_that_both_arms_have_are_compared() -> None:
     found = by_part(assess([make_push(1, (16,)), make_push(2, (32,), loss_ratio=0.5)]))
-    assert found[RELIABILITY].blocks == ("no sizes in common",)
+    assert found[RELIABILITY].no_verdict_reasons == ("no sizes in common",)
 
 
 def test_a_run_that_missed_a_node_leaves_the_mean_time_open() -> None:
@@ -239,4 +239,4 @@ def test_a_quick_experiment_does_not_test_the_messages() -> None:
 def test_without_runs_of_push_the_claim_is_not_run() -> None:
     (finding,) = judge([make_tables("mine", "quick")], {})
     assert finding.part == RELIABILITY
-    assert finding.blocks[0].startswith("not run: no runs of push")
+    assert finding.no_verdict_reasons[0].startswith("not run: no runs of push")

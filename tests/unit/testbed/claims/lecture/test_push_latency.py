@@ -72,7 +72,7 @@ def test_20_percent_loss_needs_a_quarter_more_messages() -> None:
 def test_a_failed_check_withholds_support(factors: dict[str, float], part: str) -> None:
     passed, *_ = assess(make_push())
     failed, *_ = assess(make_push(**factors))
-    assert failed.doubts == (*passed.doubts, f"{part} did not pass")
+    assert failed.no_support_reasons == (*passed.no_support_reasons, f"{part} did not pass")
 
 
 def test_checks_that_do_not_apply_to_the_network_withhold_nothing() -> None:
@@ -80,7 +80,7 @@ def test_checks_that_do_not_apply_to_the_network_withhold_nothing() -> None:
     cells = tuple(replace(cell, parameters={"link_loss_ratio": 0.2}) for cell in arm.cells)
     form, sends, time = assess(replace(arm, cells=cells))
     assert sends.skipped and time.skipped
-    assert not any("did not pass" in reason for reason in form.doubts)
+    assert not any("did not pass" in reason for reason in form.no_support_reasons)
 
 
 def test_linear_times_refute_c1() -> None:
@@ -96,32 +96,34 @@ def test_runs_that_never_finish_refute_c1_and_leave_the_checks_open() -> None:
     form, _, time = assess(arm)
     assert decide(form, time) == ["refuted", "inconclusive"]
     assert (time.predicted, time.runs) == (1, 300) and time.unit.startswith("mean time")
-    assert time.blocks
+    assert time.no_verdict_reasons
 
 
 def test_a_check_needs_its_column_at_every_size() -> None:
     arm = make_push()
     arm.rows.loc[arm.rows["nodes"] == 64, "sends_to_last_infection"] = math.nan
-    assert assess(arm)[1].blocks == ("too few runs reached every node",)
+    assert assess(arm)[1].no_verdict_reasons == ("too few runs reached every node",)
 
 
 def test_a_run_that_the_time_limit_ended_leaves_the_checks_open() -> None:
     arm = make_push()
     arm.rows["censored"] = arm.rows.index == 0
     arm.rows.loc[0, "rounds_to_all"] = math.inf
-    assert assess(arm)[2].blocks[0].startswith("1 of 300 runs of push were stopped")
+    assert assess(arm)[2].no_verdict_reasons[0].startswith("1 of 300 runs of push were stopped")
 
 
 def test_four_sizes_leave_the_claim_and_its_checks_open() -> None:
     arm = make_push()
     findings = assess(replace(arm, rows=arm.rows[arm.rows["nodes"] < 64], cells=arm.cells[:4]))
-    assert ["needs at least 5 sizes" in each.blocks[0] for each in findings] == [True] * 3
+    assert ["needs at least 5 sizes" in each.no_verdict_reasons[0] for each in findings] == [
+        True
+    ] * 3
 
 
 def test_one_size_with_too_few_runs_leaves_the_checks_open() -> None:
     arm = make_push().at_size(16)
     _, sends, _ = assess(replace(arm, rows=arm.rows[:9]))
-    assert "9 healthy runs" in sends.blocks[0]
+    assert "9 healthy runs" in sends.no_verdict_reasons[0]
 
 
 def test_other_timings_have_no_time_check_and_no_prediction() -> None:
@@ -159,14 +161,14 @@ def test_the_slope_of_the_model_is_divided_by_that_of_frieze_and_grimmett() -> N
     assert large.conditions["sizes"] == [16, 256, 4096, 65_536, 1_048_576]
     assert large.shown.startswith("in the round-based model, the time grows like log N")
     assert "1,048,576 hosts rule out" in large.notes[-1]
-    assert large.doubts == ()
+    assert large.no_support_reasons == ()
 
 
 def test_a_noisy_model_names_one_growth_rate_that_it_cannot_rule_out() -> None:
     noisy = Logarithmic()
     noisy.scatter = 25
     (large,) = model(noisy)
-    assert large.doubts == ("these runs cannot distinguish log N from log log N",)
+    assert large.no_support_reasons == ("these runs cannot distinguish log N from log log N",)
 
 
 @cache
@@ -205,4 +207,4 @@ def test_runs_with_limited_retention_are_not_tested() -> None:
 
 def test_without_runs_of_push_the_claim_is_not_run() -> None:
     (form,) = judge([make_tables("other")], {})
-    assert (form.part, form.blocks) == ("form", ("not run: no run of push",))
+    assert (form.part, form.no_verdict_reasons) == ("form", ("not run: no run of push",))

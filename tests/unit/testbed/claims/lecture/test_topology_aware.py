@@ -122,7 +122,7 @@ def test_the_pooled_prediction_is_weighted_by_the_measured_rounds() -> None:
 def test_close_sizes_or_few_packets_give_no_verdict(sizes, rounds: int, reason: str) -> None:
     load = assess_load(make_saturated_arm(dict.fromkeys(sizes, 4), AWARE, rounds))
     assert (load.part, load.runs) == (LOAD, 10)
-    assert reason in load.blocks[0]
+    assert reason in load.no_verdict_reasons[0]
 
 
 # The load while a multicast spreads
@@ -180,14 +180,16 @@ def test_the_load_while_spreading_needs_two_traces_per_size(finished: int) -> No
     arm.rows.loc[finished:59, "core_crossings_per_round"] = math.nan
     load = assess_spreading(arm)
     assert (load.part, load.runs) == (SPREADING, 120)
-    assert load.blocks == ("too few runs with traces reached every node",) * (finished == 1)
+    assert load.no_verdict_reasons == ("too few runs with traces reached every node",) * (
+        finished == 1
+    )
 
 
 def test_runs_without_traces_or_void_runs_give_no_verdict() -> None:
     arm = make_arm(make_runs(rounds_to_all={16: 3}), AWARE)
-    assert "with traces" in assess_spreading(arm).blocks[0]
+    assert "with traces" in assess_spreading(arm).no_verdict_reasons[0]
     arm.rows["voided"] = True
-    assert "voided" in assess_spreading(arm).blocks[0]
+    assert "voided" in assess_spreading(arm).no_verdict_reasons[0]
 
 
 # The time
@@ -233,8 +235,8 @@ def test_the_slowdown_needs_16_hosts_and_runs_of_push_that_meet_the_assumptions(
     assert {(each.part, each.conditions["protocol"]) for each in findings[:2]} == {
         (SLOWDOWN, AWARE)
     }
-    assert findings[0].blocks[0].startswith("not run: no runs of push")
-    assert findings[1].blocks == ("too few runs reached every node",)
+    assert findings[0].no_verdict_reasons[0].startswith("not run: no runs of push")
+    assert findings[1].no_verdict_reasons == ("too few runs reached every node",)
     assert [each.part for each in findings[2:]] == [SLOWDOWN] * 2
     assert "retention = rounds" in findings[2].skipped
     assert "at least 16 hosts" in findings[3].assumption
@@ -246,7 +248,7 @@ def test_the_slowdown_needs_two_finished_runs_per_size(finished: int) -> None:
     push = make_timed((16,), "push")
     push.rows.loc[finished:, "rounds_to_all"] = math.inf
     slowdown = assess_slowdown(make_timed((16,), AWARE), push)
-    assert bool(slowdown.blocks) == (finished == 1)
+    assert bool(slowdown.no_verdict_reasons) == (finished == 1)
 
 
 @pytest.mark.parametrize("protocol", [AWARE, "push"])
@@ -260,14 +262,14 @@ def test_a_run_that_the_time_limit_ended_skips_the_slowdown(protocol: str) -> No
     assert slowdown.assumption == "a run has enough time to finish"
     assert f"1 of 60 runs of {protocol} were stopped" in slowdown.skipped
     rows.loc[1:10, "voided"] = True
-    assert "voided" in assess_slowdown(*arms.values()).blocks[0]
+    assert "voided" in assess_slowdown(*arms.values()).no_verdict_reasons[0]
 
 
 def test_a_reference_that_does_not_finish_gives_no_verdict(monkeypatch) -> None:
     monkeypatch.setattr(predicted_time, "reference_time", lambda *_: Estimate(math.nan, math.nan))
     slowdown = assess_slowdown(make_timed((16,), AWARE), make_timed((16,), "push"))
     assert (slowdown.part, slowdown.runs) == (SLOWDOWN, 60)
-    assert slowdown.blocks == ("the reference model does not reach every node",)
+    assert slowdown.no_verdict_reasons == ("the reference model does not reach every node",)
 
 
 # Which runs test which part
@@ -311,7 +313,11 @@ def test_saturated_runs_test_the_load() -> None:
     assert [*found] == [GROWTH, LOAD, SPREADING, TIME, SLOWDOWN]
     assert decide(found[GROWTH], found[LOAD]) == ["supported", "supported"]
     assert not found[GROWTH].further_test
-    assert found[TIME].blocks[0].startswith("not run: no run of topology_aware that spreads")
+    assert (
+        found[TIME]
+        .no_verdict_reasons[0]
+        .startswith("not run: no run of topology_aware that spreads")
+    )
 
 
 def test_a_replacement_must_also_pass_the_general_test_of_o_1() -> None:
@@ -323,7 +329,7 @@ def test_a_replacement_must_also_pass_the_general_test_of_o_1() -> None:
 def test_runs_from_one_source_test_the_time_and_the_load_while_spreading(names) -> None:
     found = by_part(judge([make_latency(*names)], dict(zip((AWARE, "push"), names, strict=True))))
     assert [*found] == [GROWTH, LOAD, SPREADING, TIME, "reach at one size", SLOWDOWN]
-    assert found[LOAD].blocks == ("not run: no saturated run of topology_aware",)
+    assert found[LOAD].no_verdict_reasons == ("not run: no saturated run of topology_aware",)
     assert found[SPREADING].margin.high == pytest.approx(4.8)
     assert found[SLOWDOWN].unit == f"time, divided by that of {names[1]}, N=16..16"
 
@@ -347,7 +353,7 @@ def test_the_protocol_of_a_user_is_compared_with_its_own_saturated_load(loss: fl
 def test_the_built_in_protocol_is_compared_with_2b_and_needs_push_for_the_slowdown() -> None:
     found = by_part(judge([make_saturated(load=8), make_counted()], {}))
     assert found[SPREADING].margin.high == pytest.approx(4.8)
-    assert found[SLOWDOWN].blocks[0].startswith("not run: no runs of push")
+    assert found[SLOWDOWN].no_verdict_reasons[0].startswith("not run: no runs of push")
 
 
 def test_with_loss_before_the_core_its_own_counts_are_used() -> None:
@@ -400,7 +406,7 @@ def test_the_core_must_have_counted_at_every_size(batches: int) -> None:
 
 def test_the_counts_of_void_or_saturated_runs_are_not_used() -> None:
     void = by_part(judge([make_counted(loss=0.25, voided=True)], {}))[SPREADING]
-    assert "voided" in void.blocks[0] and void.runs == 10
+    assert "voided" in void.no_verdict_reasons[0] and void.runs == 10
     warmed_up = by_part(judge([make_counted(loss=0.25, kind="saturated")], {}))[SPREADING]
     assert "only after the warm-up" in warmed_up.skipped and warmed_up.runs == 10
 

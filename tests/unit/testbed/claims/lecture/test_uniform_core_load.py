@@ -68,7 +68,7 @@ def test_a_line_with_a_large_constant_is_tested_at_the_larger_sizes() -> None:
 def test_a_bump_at_one_size_leaves_the_form_open_although_the_exponent_fits() -> None:
     form, _ = assess(make_saturated_arm(LOADS | {64: 85}))
     assert form.measured.value == EXPONENT
-    assert "straight line" in form.doubts[0]
+    assert "straight line" in form.no_support_reasons[0]
     assert decide(form) == ["inconclusive"]
 
 
@@ -118,7 +118,7 @@ def test_a_subnet_that_does_not_grow_leaves_only_the_constant() -> None:
 def test_four_sizes_are_too_few_for_both_parts() -> None:
     findings = assess(make_saturated_arm({n: LOADS[n] for n in SIZES[:4]}))
     assert [(each.part, each.runs) for each in findings] == [("form", 8), ("constant", 8)]
-    assert all("needs at least 5 sizes" in each.blocks[0] for each in findings)
+    assert all("needs at least 5 sizes" in each.no_verdict_reasons[0] for each in findings)
 
 
 def test_one_size_shows_only_the_constant() -> None:
@@ -129,13 +129,15 @@ def test_one_size_shows_only_the_constant() -> None:
 def test_17_packets_are_too_few_for_both_parts() -> None:
     findings = assess(make_saturated_arm(LOADS, rounds=1))
     assert [(each.part, each.runs) for each in findings] == [("form", 10), ("constant", 10)]
-    assert all(each.blocks[0].startswith("N=16: fewer than 20 packets") for each in findings)
+    assert all(
+        each.no_verdict_reasons[0].startswith("N=16: fewer than 20 packets") for each in findings
+    )
 
 
 def test_void_runs_give_no_verdict() -> None:
     arm = make_saturated_arm(LOADS)
     arm.rows.loc[0, "voided"] = True
-    assert all("push N=16: 100% of 2 voided" in each.blocks[0] for each in assess(arm))
+    assert all("push N=16: 100% of 2 voided" in each.no_verdict_reasons[0] for each in assess(arm))
 
 
 @cache
@@ -158,4 +160,4 @@ def test_a_replacement_must_also_pass_the_general_test_of_o_n() -> None:
 def test_without_runs_of_push_both_parts_are_not_run() -> None:
     found = by_part(judge([make_tables("mine")], {}))
     assert [*found] == ["form", "constant"]
-    assert found["form"].blocks == ("not run: no saturated run of push",)
+    assert found["form"].no_verdict_reasons == ("not run: no saturated run of push",)

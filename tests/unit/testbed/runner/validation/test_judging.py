@@ -80,8 +80,8 @@ def test_a_chosen_number_of_runs_is_doubled_only_once(setting: str) -> None:
     ("part", "fields", "looks"),
     [
         ("form", {}, 4),
-        ("form", {"doubts": ("log N does not fit",)}, 4),
-        ("form", {"blocks": ("20% of 10 voided",), "voided": 2}, 2),
+        ("form", {"no_support_reasons": ("log N does not fit",)}, 4),
+        ("form", {"no_verdict_reasons": ("20% of 10 voided",), "voided": 2}, 2),
         ("check: targets", {"own": "mine"}, 2),
     ],
     ids=["too few runs", "a doubt", "void runs", "does not count"],
@@ -138,7 +138,7 @@ def test_a_check_counts_at_whichever_look_it_fails(looks: tuple[str, str]) -> No
     found = {
         "passes": [claim.finding(part, p_support=0.0) for part in ("form", "check: time")],
         "fails": [
-            claim.finding("form", p_support=0.0, doubts=("check: time did not pass",)),
+            claim.finding("form", p_support=0.0, no_support_reasons=("check: time did not pass",)),
             claim.finding("check: time", p_refute=0.0),
         ],
     }

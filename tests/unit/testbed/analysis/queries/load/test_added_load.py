@@ -132,7 +132,7 @@ def test_only_whole_counts_show_how_the_load_grows(is_whole: bool) -> None:
     assert (
         growth.measured.value == pytest.approx(1)
         if is_whole
-        else "ended before" in growth.blocks[0]
+        else "ended before" in growth.no_verdict_reasons[0]
     )
 
 
