@@ -270,7 +270,6 @@ class Network(InstrumentedNetwork):
         super().__init__(topology, **parameters)
         self._live_state.origin.loss_ratio = float(loss_ratio)
 
-    @notices.point_at_script()
     def _read_layout(self, core: Any) -> Layout:
         """The groups of a `Topo` follow the core of each gossip, as they do in real time."""
         layout = super()._read_layout(core)
@@ -285,6 +284,7 @@ class Network(InstrumentedNetwork):
             )
         return layout._replace(graph=graph)
 
+    @notices.point_at_script()
     def start(self) -> None:
         """Builds the network, applies its loss and starts the counters."""
         state = self._live_state
