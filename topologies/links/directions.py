@@ -13,6 +13,7 @@ A router takes precedence over a subnet of the same name.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from itertools import product
 from typing import Any
 
@@ -59,11 +60,12 @@ class LinkNames:
         if name in self._hosts:
             return _add_reverse(self._find_outgoing(name))
         network = self._network
-        try:
-            link = self._uplinks.get(resolve_router(network, name)) or network.link_named(name)
-        except GraphError:
-            pass
-        else:
+        link = self._uplinks.get(resolve_router(network, name))
+        # A failed search reads all links, so it is left out for a name that cannot be a link's.
+        if not link and ("-" in name or "\N{EN DASH}" in name):
+            with suppress(GraphError):
+                link = network.link_named(name)
+        if link:
             return _add_reverse([(link.upper, link.lower)])
         if ">" in name:
             return self._find_one_way(name)
@@ -87,7 +89,7 @@ class LinkNames:
             return self._find_outgoing(first)
         if second in self._outgoing and self._outgoing[second][0][1] == sender:
             return _reverse(self._find_outgoing(second))
-        known = suggest_names(name, [each for each, _ in self._list_names() if ">" in each])
+        known = suggest_names(name, [each for each, _ in self.list_names() if ">" in each])
         raise GraphError(f"links: {name!r} is no direction between adjacent nodes; {known}")
 
     def has_name(self, name: str) -> bool:
@@ -103,7 +105,7 @@ class LinkNames:
         """Returns the same values by name instead of by direction, with few names."""
         remaining = {direction: {**fields} for direction, fields in values.items()}
         by_name = {}
-        for name, members in self._list_names() if values else ():
+        for name, members in self.list_names() if values else ():
             shared = {**remaining.get(members[0], {})}
             for member in members[1:]:
                 own = remaining.get(member, {}).items()
@@ -114,14 +116,14 @@ class LinkNames:
                 del remaining[member][key]
         return by_name
 
-    def _list_names(self) -> Iterator[tuple[str, list[Direction]]]:
+    def list_names(self) -> Iterator[tuple[str, list[Direction]]]:
         """Yields each name with its directions, before the names for a part of these."""
         for link in self._network.links:
             both = _add_reverse([(link.upper, link.lower)])
             yield link.name, both
             for direction in both:
                 yield ">".join(direction), [direction]
-        taken = self._hosts | {router.title for router in self._network.routers}
+        taken = self._hosts | self._network.names_by_title.keys()
         subnets = [name for name in self._outgoing if name not in taken]
         for name in *subnets, *(host.name for host in self._network.hosts):
             outgoing = self._outgoing[name]

@@ -14,7 +14,7 @@ def resolve_router(network: Tree, name: str) -> str:
     """Returns the name of the router that has this name or label, or else `name` unchanged."""
     if name in network.numbers:
         return name
-    return next((router.name for router in network.routers if name == router.title), name)
+    return network.names_by_title.get(name, name)
 
 
 def check_unambiguous(network: Tree, setting: str, name: str) -> None:

@@ -404,6 +404,11 @@ class Tree:
         return {router.name: number for number, router in enumerate(self.routers)}
 
     @cached_property
+    def names_by_title(self) -> dict[str, str]:
+        """The name of the first router that has each title."""
+        return {router.title: router.name for router in reversed(self.routers)}
+
+    @cached_property
     def places(self) -> dict[tuple[str, str], int]:
         """An index for each router and link direction whose load is counted: first each router as
         (name, name), then both directions (from, to) of each link."""

@@ -40,6 +40,13 @@ def test_a_direction_needs_adjacent_nodes(name) -> None:
         build(links=f"{name} loss_ratio=0.5")
 
 
+def test_a_valid_name_needs_no_search_for_similar_ones(monkeypatch) -> None:
+    """That search reads all links, and a setting may have an entry for each host."""
+    names = LinkNames(build())
+    monkeypatch.delattr("difflib.get_close_matches")
+    assert all(map(names.has_name, ["r1", "r0-r1", "r1>r0", "s2", "r2>h3", "s2>r2"]))
+
+
 def test_a_later_entry_overrides_only_its_direction() -> None:
     graph = build(links="r1 loss_ratio=0.2,delay_ms=3; r1>r0 loss_ratio=0.5")
     link = graph.link("r0", "r1")
