@@ -1,13 +1,19 @@
 """Describes in words how the network of some cells loses packets."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from functools import lru_cache
 from typing import Any
 
 from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.networks import has_plain_links
 from topologies.graph import Graph
-from topologies.links.derived_settings import derive_fields, find_added_loss
+from topologies.links.derived_settings import (
+    derive_fields,
+    find_added_loss,
+    group_directions,
+    read_fields,
+)
+from topologies.links.directions import LinkNames
 from topologies.parameters.setting_names import parse_level_number
 
 _GROUPS = {
@@ -60,27 +66,45 @@ def describe_lossy_links(networks: Iterable[tuple[Graph, float, Mapping[str, Any
     """Returns the loss of the links, as in "20% at level 1, and 70% on r2-r6". Each network comes
     with its `loss_ratio` and its parameters. A loss in which they differ reads "up to 70%". Returns
     "" if `loss_ratio` is the only loss."""
-    losses = []
+    listed = []
     for graph, loss_ratio, parameters in networks:
-        losses.append(_map_losses(graph, find_added_loss(graph, loss_ratio, parameters)))
-    places = dict.fromkeys(place for each in losses for place in each)
-    if places.keys() <= {_ADDED}:
+        added_loss = find_added_loss(graph, loss_ratio, parameters)
+        listed.append((graph, added_loss, _map_losses(graph, added_loss)))
+    ratios: dict[str, set[float]] = {place: set() for *_, own in listed for place in own}
+    if ratios.keys() <= {_ADDED}:
         return ""
-    phrases = {}
-    for place in places:
-        ratios = {each.get(place) for each in losses}
-        highest = max(ratio or 0.0 for ratio in ratios)
-        phrases[place] = f"{'up to ' if len(ratios) > 1 else ''}{100 * highest:.4g}% {place}"
-    links = [place for place in places if place.startswith(_ON_LINK)]
-    ordered = [phrases[place] for place in sorted(places) if place not in (*links, _ADDED)]
+    for graph, added_loss, own in listed:
+        losses = own | _find_unlisted_losses(graph, added_loss, ratios.keys() - own.keys())
+        for place in ratios:
+            ratios[place].add(losses.get(place, 0.0))
+    phrases = {place: f"{_format_highest(each)} {place}" for place, each in ratios.items()}
+    links = [place for place in ratios if place.startswith(_ON_LINK)]
+    ordered = [phrases[place] for place in sorted(ratios.keys() - {*links, _ADDED})]
     if len(links) > _MAX_LINKS:
-        highest = max(each.get(place, 0.0) for each in losses for place in links)
-        noun = "other places" if ordered else "places"
-        ordered.append(f"up to {100 * highest:.4g}% in {len(links):,} {noun}")
+        highest = _format_highest({ratio for place in links for ratio in ratios[place]})
+        ordered.append(f"{highest} in {len(links):,} {'other places' if ordered else 'places'}")
     else:
         ordered += [phrases[place] for place in links]
     *others, last = [*ordered, *filter(None, [phrases.get(_ADDED)])]
     return f"{', '.join(others)}, and {last}" if others else last
+
+
+def _format_highest(ratios: Collection[float]) -> str:
+    return f"{'up to ' if len(ratios) > 1 else ''}{100 * max(ratios):.4g}%"
+
+
+def _find_unlisted_losses(graph: Graph, added_loss: float, places: Set[str]) -> dict[str, float]:
+    """Returns the highest loss in those `places` that lie within a larger one. A link without a
+    setting of its own, for example, has the loss of its level."""
+    if not places:
+        return {}
+    directions = {_GROUPS["access_up"]: group_directions(graph)["access_up"]}
+    for name, members in LinkNames(graph).list_names():
+        directions[f"{_ON_LINK}{name}"] = members
+    fields, losses = read_fields(graph, added_loss), {}
+    for place in places & directions.keys():
+        losses[place] = max(fields[each].get("loss_ratio", 0.0) for each in directions[place])
+    return losses
 
 
 @lru_cache(maxsize=64)

@@ -109,6 +109,14 @@ def test_losses_that_add_up_are_given_per_path(loss_ratio, parameters, said):
         ),
         (
             "hierarchy",
+            {
+                "access": "loss_ratio=0.2",
+                "links": "; ".join(f"h{n} loss_ratio=0" for n in (1, 3, 5, 7)),
+            },
+            "20% at the hosts' links, and 0% in 4 other places, before and after the core",
+        ),
+        (
+            "hierarchy",
             {"link_loss_ratio": 0.1, "loss_ratio": 0.3},
             "10% at level 1, 10% at level 2, and 30% added at every receiver, before and after the "
             "core",
@@ -137,6 +145,21 @@ def test_a_loss_that_differs_between_cells_is_an_upper_limit():
     cells = [cell | {"loss_ratio": 0.0, "parameters": each} for each in levels]
     line = network_line.describe_cell_networks(cells)[0]
     assert "; loss 20% at level 1, and up to 60% at level 2, before" in line.short
+
+
+@pytest.mark.parametrize(
+    ("shared", "own", "said"),
+    [
+        ("level1", {"links": "r1>r0 loss_ratio=0.1"}, "50% at level 1, and up to 50% on r1>r0"),
+        ("level2", {"links": "r3 loss_ratio=0"}, "50% at level 2, and up to 50% on r1-r3"),
+        ("level1", {"links": "r3 loss_ratio=0.1"}, "50% at level 1, and up to 10% on r1-r3"),
+    ],
+)
+def test_an_upper_limit_covers_the_cells_without_that_exception(shared, own, said):
+    cell = {"topology": "hierarchy", "nodes": 16, "impairment_rule": rule_version.LATEST}
+    cell |= {"loss_ratio": 0.0}
+    cells = [cell | {"parameters": {shared: "loss_ratio=0.5", **each}} for each in ({}, own)]
+    assert f"; loss {said}, before" in network_line.describe_cell_networks(cells)[0].short
 
 
 LEVELS = "groups: 2 at the top level, 4 subnets"
