@@ -196,16 +196,17 @@ def complete_parameters(networks: Sequence[NetworkSettings]) -> list[dict[str, A
 
 
 def _complete_links(networks: Sequence[NetworkSettings], completed: list[dict[str, Any]]) -> None:
-    """Fills in an empty `links`, if all others name the same field of the same link."""
-    places: set[tuple[str, str]] = set()
+    """Adds an entry to `links`, if there is only one field of one link that some networks lack."""
+    places: list[set[tuple[str, str]]] = []
     for parameters in completed:
-        for name, text in split_entries(parameters.get("links", "")):
-            places.update((name, field) for field in parse(text))
-    if len(places) != 1:
+        entries = split_entries(parameters.get("links", ""))
+        places.append({(name, field) for name, text in entries for field in parse(text)})
+    unshared = set.union(*places) - set.intersection(*places)
+    if len(unshared) != 1:
         return
-    ((name, field),) = places
-    for network, parameters in zip(networks, completed, strict=True):
-        if parameters.get("links") or not LinkNames(network.graph).has_name(name):
+    ((name, field),) = unshared
+    for network, parameters, own in zip(networks, completed, places, strict=True):
+        if (name, field) in own or not LinkNames(network.graph).has_name(name):
             continue
         directions = LinkNames(network.graph).find_directions(name)
         fields = _find_common_field(network, directions, field)
@@ -213,7 +214,8 @@ def _complete_links(networks: Sequence[NetworkSettings], completed: list[dict[st
             network.graph, dict.fromkeys(directions, fields)
         )
         if fields and not is_sparing:
-            parameters["links"] = derived_settings.format_links({name: fields})
+            kept = [" ".join(entry) for entry in split_entries(parameters.get("links", ""))]
+            parameters["links"] = derived_settings.format_links({name: fields}, kept)
 
 
 def _complete_group(

@@ -88,6 +88,10 @@ def test_the_updated_and_the_completed_settings_rebuild_the_network(given) -> No
             {"link_loss_ratio": 0.1, "level1": "loss_ratio=0.1"},
         ),
         ([{}, {"links": "r2-r6 loss_ratio=0.7"}], {"links": "r2-r6 loss_ratio=0"}),
+        (
+            [{"links": "r3 delay_ms=2"}, {"links": "r3 delay_ms=2; r2-r6 loss_ratio=0.7"}],
+            {"links": "r3 delay_ms=2; r2-r6 loss_ratio=0"},
+        ),
         ([{}, {"links": "r3 loss_ratio=0.7"}, {"links": "r4 loss_ratio=0.7"}], {}),
     ],
 )
