@@ -22,13 +22,14 @@ from typing import NoReturn
 
 _FUNCTIONS = re.compile(
     r"""
-    print | sys\.exit | sys\.stdin\.isatty
+    print | sys\.exit | SystemExit | sys\.stdin\.isatty
     | argparse\.(ArgumentParser|Namespace|BooleanOptionalAction|\w*HelpFormatter)
     | logging\.(basicConfig|getLogger|disable) | mininet\.log\.(lg\.)?setLogLevel
     | os\.(environ\.\w+|getenv) | sys\.path\.\w+ | __import__ | importlib\.import_module
     | os\.(path\.\w+|fspath|getcwd) | pathlib\.(Pure)?Path(\.cwd|\.home)?
     | str | int | float | bool | len
     | dataclasses\.(dataclass|field) | property | staticmethod | classmethod  # parts of definitions
+    | contextlib\.contextmanager | functools\.(cache|lru_cache|cached_property)
     | topologies\.(graph\.\w+|script\.main)
     """,
     re.VERBOSE,
@@ -37,7 +38,7 @@ _FUNCTIONS = re.compile(
 _METHODS = re.compile(
     r"""
     add_(argument|argument_group|mutually_exclusive_group|subparsers|parser) | set_defaults
-    | parse_(known_)?args | setLevel
+    | parse_(known_)?args | error | print_(help|usage) | setLevel
     | resolve | absolute | expanduser | joinpath | relative_to | with_(name|suffix) | as_posix
     | exists | is_(file|dir)
     | format | join | r?split | splitlines | [lr]?strip | lower | upper | (starts|ends)with

@@ -17,6 +17,10 @@ from pathlib import Path
 parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
 parser.add_argument("--log", type=Path, default=Path.home() / "sweep.log")
 args = parser.parse_args()
+if args.log.is_dir():
+    parser.error("--log: give a file")
+if args.log.exists():
+    raise SystemExit("the log exists")
 logging.basicConfig(level=logging.DEBUG if args.log else logging.INFO)
 """,
     "paths": """
@@ -27,13 +31,15 @@ if (clone := dirname(dirname(abspath(__file__)))) not in sys.path:
 os.environ.setdefault("MPLBACKEND", "Agg")
 """,
     "definitions": """
-import os
+import functools, os
 from dataclasses import dataclass, field
 @dataclass(frozen=True)
 class Log:
     lines: list = field(default_factory=list)
     def rotate(self):
         os.replace("sweep.log", "sweep.log.old")
+@functools.cache
+def read(): return open("sweep.log").read()
 clear = lambda: open("sweep.log", "w")
 """,
     "banner": """
