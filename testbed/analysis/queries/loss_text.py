@@ -28,10 +28,12 @@ _MAX_LINKS = 3
 """More single links would not fit into a line, so they are counted."""
 
 
-def describe_loss(cells: Sequence[Conditions], *, name_faults: bool = True) -> str:
+def describe_loss(
+    cells: Sequence[Conditions], *, name_faults: bool = True, with_links: bool = False
+) -> str:
     """Returns a phrase for a footnote, such as "loss 10%", "loss 0% to 36% between hosts, in
     bursts" or "packets lost by the fault partition". Without `name_faults`, the last one is
-    "packets lost by faults"."""
+    "packets lost by faults". `with_links` adds the loss of the levels and links."""
     low = min(cell.path_loss[0] for cell in cells)
     high = max(cell.path_loss[1] for cell in cells)
     phrases = []
@@ -40,6 +42,8 @@ def describe_loss(cells: Sequence[Conditions], *, name_faults: bool = True) -> s
         # The figure needs qualifying if the end-to-end loss differs from the setting `loss_ratio`.
         if any(cell.uniform_loss != cell.loss_ratio for cell in cells):
             loss_range += " between hosts"
+        if with_links and (links := _describe_cell_links(cells)):
+            loss_range += f" ({links})"
         phrases.append(f"loss {loss_range}")
         if any(cell.has_bursts for cell in cells):
             phrases.append("in bursts")
@@ -119,7 +123,7 @@ def _map_losses(graph: Graph, added_loss: float) -> dict[str, float]:
     return losses | ({_ADDED: added_loss} if added_loss else {})
 
 
-def describe_cell_links(cells: Sequence[Conditions]) -> str:
+def _describe_cell_links(cells: Sequence[Conditions]) -> str:
     """Returns the result of `describe_lossy_links` for some cells. It builds no network if
     `loss_ratio` is their only impairment."""
     if all(has_plain_links(cell.parameters, cell.network) for cell in cells):

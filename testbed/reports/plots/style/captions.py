@@ -8,7 +8,7 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from testbed.analysis.queries.conditions import Conditions
-from testbed.analysis.queries.loss_text import describe_cell_links, describe_loss
+from testbed.analysis.queries.loss_text import describe_loss
 from testbed.evaluation.rows import long_values, row_settings
 from testbed.evaluation.rows.measurement_checks import describe_round_lengths
 from testbed.experiment.settings import RunSettings
@@ -146,8 +146,7 @@ def _may_have_used_tcp(cell: Conditions) -> bool:
 def describe_network(cells: Sequence[Conditions], in_bytes: bool = False) -> Iterator[str]:
     """Yields phrases on the loss, delay and rates of the network. A shared payload size follows if
     it matters: with rates, with messages of several packets, or `in_bytes`."""
-    loss, links = describe_loss(cells, name_faults=False), describe_cell_links(cells)
-    yield f"{loss} ({links})" if links else loss
+    yield describe_loss(cells, name_faults=False, with_links=True)
     impairments = [each for cell in cells for each in cell.impairments]
     if delay_ms := max(map(impairment_effects.compute_fixed_delay_ms, impairments)):
         yield f"link delays of up to {delay_ms:.4g} ms"
