@@ -33,8 +33,9 @@ _ASSIGNMENT = re.compile(
     r"""
     (?<![\w.-]) (?P<export>export[ ]+)? (?P<name>[\w.-]{1,80}+)
     (?= ["']?\]?[ \t]* (:[\w |\[\]]{1,40}= | :?= | :) [ \t]*  # also an item, or with a type
-        ( [bru]?["'](?P<text>[^\s"'),][^"'\n]{0,200})
-        | (?P<bare>[\w!@^+][^\s,;]{0,200}) )
+        ( [bru]?["'] (\+(?=\w+["']))?  # "+word" is a value, but "a="+word joins strings
+          (?P<text>[^\s"'),][^"'\n]{0,200})
+        | \+?(?P<bare>[\w!@^+][^\s,;]{0,200}) )
     )
     """,
     re.VERBOSE,

@@ -30,7 +30,7 @@ def test_the_words_of_a_name_and_its_value_decide(name: str, tmp_path: Path) -> 
     assert is_secret(tmp_path / name) == (name in HARMFUL)
 
 
-@pytest.mark.parametrize("value", ["$3cr3t", "no-one-knows", "*made-up", "<3up", "%sup"])
+@pytest.mark.parametrize("value", ["$3cr3t", "no-one-knows", "*made-up", "<3up", "%sup", "+up"])
 def test_a_password_may_begin_like_a_placeholder(value: str, tmp_path: Path) -> None:
     (tmp_path / "db.py").write_text(f'PASSWORD = "{value}"')
     assert is_secret(tmp_path / "db.py")
