@@ -415,6 +415,7 @@ class Result(_ResultWithVerdicts):
         from testbed.reports.terminal.console import Terminal
         from testbed.reports.terminal.outcome import Outcome
         from testbed.runner.stored.stored_outcome import adapt_to_script
+        from testbed.summary.conditions.network_line import describe_run_networks
         from testbed.summary.notes import Note, list_screen_texts
 
         if by:
@@ -428,6 +429,9 @@ class Result(_ResultWithVerdicts):
         details = details or bool(script and script.get("claims"))  # the script asked for verdicts
         placed = {note.text: note for note in self._placed_notes}
         notes = self.notes
+        if not placed:  # a loaded result, whose networks are rebuilt only when needed
+            placed = {note.text: note for note in describe_run_networks([self.tables])}
+            notes = [*placed, *(text for text in notes if text not in placed)]
         if not details:
             notes = list_screen_texts(placed.get(text, Note(text)) for text in notes)
         outcome = Outcome(

@@ -74,6 +74,18 @@ def test_a_result_has_one_line_for_all_its_cells(tmp_path, monkeypatch):
     assert result.notes[0] in html.unescape(result.report().read_text())
 
 
+def test_a_loaded_result_shows_its_network(tmp_path, capsys):
+    settings = {"topology": "hierarchy", "nodes": 8, "links": "r1>r3 loss_ratio=0.5"}
+    result = testbed.simulate(
+        "latency", settings=settings, protocols="push", repeats=2, results=tmp_path, plots=False
+    )
+    for each in result, testbed.load(result.run_dir):
+        capsys.readouterr()
+        each.show()
+        screen = " ".join(capsys.readouterr().out.split())
+        assert screen.count("network: hierarchy, 8 hosts") == 1 and "50% on r1>r3" in screen
+
+
 @pytest.mark.parametrize(
     ("loss_ratio", "parameters", "said"),
     [
