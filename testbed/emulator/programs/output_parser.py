@@ -27,7 +27,7 @@ JSON_KINDS = {
 _ERROR = re.compile(
     r"[\w.]*(Error|Exception)\b|panic: |fatal error: |thread .* panicked|\S+:\d+:in .*\)$"
 )
-_ERROR = re.compile(
+_ERROR_WORD = re.compile(
     r"\b(error|exception|invalid|malformed|cannot|could not|failed to|unable to)\b", re.IGNORECASE
 )
 
@@ -138,7 +138,7 @@ def find_uncaught_error(lines: Sequence[str]) -> str:
 def find_error_line(lines: Sequence[str]) -> str:
     """Returns the latest uncaught error, or else the latest line that reads like an error, or
     ""."""
-    errors = (line for line in reversed(lines) if _ERROR.search(strip_terminal_codes(line)))
+    errors = (line for line in reversed(lines) if _ERROR_WORD.search(strip_terminal_codes(line)))
     return find_uncaught_error(lines) or next(errors, "")
 
 
