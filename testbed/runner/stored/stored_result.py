@@ -19,7 +19,6 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from testbed import spelling
-from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.errors import Notice, UsageError
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.files.listings import Listing, fingerprint_folder
@@ -31,6 +30,7 @@ from testbed.records.checkpoints import Checkpoints
 from testbed.runner.stored.network_changes import NetworkChange, find_change
 from testbed.runner.stored.repetition import MODULE_PATH, Arguments
 from testbed.runner.stored.stored_files import Originals, describe_change, make_working_copy
+lazy from testbed.analysis.queries.cell_conditions import parse_conditions
 
 
 def advise_comparison() -> str:
