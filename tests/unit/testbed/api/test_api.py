@@ -221,9 +221,8 @@ def test_a_wrong_argument_is_named_in_pythons_terms(function, given, message, tm
 def test_no_option_of_the_command_is_left_in_a_message_of_the_layers_below() -> None:
     folders = ("records", "runner", "analysis", "verdicts", "claims", "summary", "simulator")
     files = [path for name in folders for path in (ROOT / "testbed" / name).rglob("*.py")]
-    files.remove(
-        ROOT / "testbed/runner/stored/repetition.py"
-    )  # it writes commands, and no messages
+    for name in "runner/stored/repetition.py", "verdicts/advice/remedy_commands.py":
+        files.remove(ROOT / "testbed" / name)  # they write commands, and no messages
     texts = []
     for path in (each for each in files if "remote" not in each.parts):
         nodes = [*ast.walk(ast.parse(text))] if "--" in (text := path.read_text()) else []
