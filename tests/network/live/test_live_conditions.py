@@ -35,6 +35,17 @@ def describe(result):
             {"links": ["r2-r6 loss_ratio=0", "r2-r6 loss_ratio=0.3"]},
             "links.r2-r6.loss_ratio",
         ),
+        (
+            lambda net, loss: net["r1"].connectionsTo(net["r3"])[0][0].config(loss_ratio=loss),
+            {"links": ["r1>r3 loss_ratio=0", "r1>r3 loss_ratio=0.3"]},
+            "links.r1>r3.loss_ratio",
+        ),
+        (
+            lambda net, loss: net.set_loss(loss, "s2"),
+            {"links": ["r4>s2 loss_ratio=0", "r4>s2 loss_ratio=0.3"]},
+            "links.r4>s2.loss_ratio",
+        ),
+        (lambda net, loss: net.set_loss(loss), {"loss_ratio": [0, 0.3]}, "loss_ratio"),
     ],
 )
 @pytest.mark.ci_cases(1)
