@@ -13,8 +13,8 @@ from dataclasses import dataclass, replace
 from statistics import fmean
 from typing import NamedTuple
 
-lazy import numpy as np
-lazy from numpy.typing import NDArray
+import numpy as np
+from numpy.typing import NDArray
 
 from agents import api
 from agents.large_messages import body_bytes, wire_bytes

@@ -11,10 +11,10 @@ from agents.options import make
 from testbed.experiment.cells import Cell
 from testbed.experiment.plan.early_load import find_early_loads
 from testbed.experiment.probes.dry_run import keeps_sending
-from testbed.experiment.probes.load_drift import find_drift
 from testbed.experiment.probes.steady_state import is_memoryless
 from testbed.experiment.probes.timer_search import add_send_periods, find_timers
 from testbed.experiment.programs import catalog
+lazy from testbed.experiment.probes.load_drift import find_drift
 
 
 def runs_until_quiet(cell: Cell) -> bool:
