@@ -99,7 +99,8 @@ def test_four_draws_keep_no_bound_on_a_share_of_runs(four_draws: RunTables) -> N
     share, load = thresholds.evaluate(four_draws)
     assert (share.measured, share.verdict) == (1, "inconclusive")
     assert "4 draws" in str(share.reasons)
-    assert load.verdict != "inconclusive"
+    # 24 independent runs would confirm this limit, but any limit on a load needs nine samples.
+    assert load.measured < 50 and load.verdict == "inconclusive"
 
 
 def test_the_parts_of_a_batch_are_one_draw(four_draws: RunTables) -> None:
