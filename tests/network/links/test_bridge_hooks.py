@@ -22,6 +22,12 @@ pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 each_family = pytest.mark.parametrize("family", bridge_hooks.FAMILIES)
 
 
+@pytest.fixture(autouse=True)
+def forget_family() -> None:
+    """An earlier test of this process may have detected the family."""
+    bridge_hooks.detect_family.cache_clear()
+
+
 def test_without_the_bridge_family_netdev_is_chosen(monkeypatch: pytest.MonkeyPatch) -> None:
     change = Nft.change
 

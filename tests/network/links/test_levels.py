@@ -38,4 +38,4 @@ def test_a_network_from_a_file_takes_the_fields_of_a_level_as_a_table(tmp_path) 
     (file := tmp_path / "links.csv").write_text("source,target\nc,a\nc,b\n")
     net = testbed.Network(file, core="c", level1={"loss_ratio": 0.2})
     assert [link.up.loss_ratio for link in net.graph.links] == [0.2, 0.2]
-    assert net._live_state.origin.parameters["level1"] == "loss_ratio=0.2"
+    assert net._live_state.origin.built.parameters["level1"] == "loss_ratio=0.2"

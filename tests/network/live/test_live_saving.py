@@ -297,8 +297,8 @@ def stall(gossip: testbed.Gossip, monkeypatch, method: str, times: int) -> None:
         for pid in gossip._state.controller.monitor.session.host_processes.pids.values():
             os.kill(pid, number)
 
-    def stalled(*arguments):
-        answer = call(*arguments)
+    def stalled(*arguments, **keywords):
+        answer = call(*arguments, **keywords)
         if left:
             left.pop()
             send(signal.SIGSTOP)
