@@ -195,7 +195,10 @@ class RecordedLoad:
         )
         cells = [cell for gossip in self.gossips for cell in gossip.cells]
         network = ", ".join(captions.describe_network(cells))
-        sentences.append(f"Network{' at the start of the runs' if changes else ''}: {network}.")
+        if not changes:
+            sentences.append(f"Network: {network}.")
+        elif any(not each.perfect for cell in cells for each in cell.impairments):
+            sentences.append(f"Network at the start of the runs: {network}.")
         return " ".join(filter(None, sentences))
 
     def _has_short_interval(self, line: _Line) -> bool:
