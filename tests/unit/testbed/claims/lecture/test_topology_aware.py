@@ -415,3 +415,18 @@ def test_a_network_without_a_core_is_told_to_name_one() -> None:
     found = by_part(judge([synthetic.core_load(rounds=100, topology="ring")], {}))
     for part in GROWTH, LOAD:
         assert "has no core; name one, such as its busiest router: core=r0" in found[part].skipped
+
+
+def test_each_part_needs_two_subnets() -> None:
+    one = {"topology": "star", "parameters": {"subnets": 1}}
+    tables = [synthetic.core_load((16,)), make_latency()]
+    found = by_part(judge([synthetic.with_settings(each, **one) for each in tables], {}))
+    assert [*found] == [GROWTH, LOAD, SPREADING, TIME, SLOWDOWN]
+    assert {each.assumption for each in found.values()} == {"there are at least two subnets"}
+
+
+def test_larger_sizes_that_break_an_assumption_are_left_out() -> None:
+    larger = make_latency(retention="rounds")
+    larger = replace(larger, manifest={**larger.manifest, "experiment": {"name": "larger_sizes"}})
+    found = by_part(judge([larger], {}))
+    assert not any(each.assumption or each.runs for each in found.values())
