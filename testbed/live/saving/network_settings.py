@@ -206,9 +206,12 @@ def _complete_links(networks: Sequence[NetworkSettings], completed: list[dict[st
         return
     ((name, field),) = unshared
     for network, parameters, own in zip(networks, completed, places, strict=True):
-        if (name, field) in own or not LinkNames(network.graph).has_name(name):
+        if (name, field) in own:
             continue
-        directions = LinkNames(network.graph).find_directions(name)
+        link_names = LinkNames(network.graph)
+        if not link_names.has_name(name):
+            continue
+        directions = link_names.find_directions(name)
         fields = _find_common_field(network, directions, field)
         is_sparing = network.loss_ratio and _spares_host(
             network.graph, dict.fromkeys(directions, fields)
